@@ -19,4 +19,4 @@ if [ "$command" = replica ]; then
 else
   export CGO_ENABLED=0
 fi
-go build "${flags[@]}" -ldflags "$link" -o "$out" "./cmd/$command"
+GOGC=$COMPILER_GOGC go build "${flags[@]}" -ldflags "$link" -o "$out" "./cmd/$command"

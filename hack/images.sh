@@ -85,7 +85,7 @@ key_of() {
   case $1 in
   suite) content_key "$SUITE/Dockerfile" "$SUITE_DIR/agnhost" -- "$BASE_KEY" "$(suite_names)" ;;
   postgres) content_key "$ROOT/deploy/examples/postgres" -- "$image" "$BASE_KEY" ;;
-  network-policies) content_key "$SIDECAR_DIR/cmd" "$ROOT/hack/lab/archive.sh" -- "$image" ;;
+  network-policies) content_key "$POLICY_DIR/$1" "$ROOT/hack/lab/archive.sh" -- "$image" ;;
   csi-*) content_key "$SIDECAR_DIR/$1" "$ROOT/hack/lab/archive.sh" -- "$image" ;;
   *) content_key "$ROOT/Dockerfile" "$ROOT/bin/cask-$1" -- "$image" "$BASE_KEY" ;;
   esac
@@ -127,7 +127,7 @@ make_image() {
   case $1 in
   suite) exclusively make_suite_image "$2" ;;
   postgres) exclusively bud "$1" "$ROOT/deploy/examples/postgres" "$2" ;;
-  network-policies) "$ROOT/hack/lab/archive.sh" "$SIDECAR_DIR/cmd" "$(image_of "$1")" "$2" ;; # named after its folder
+  network-policies) "$ROOT/hack/lab/archive.sh" "$POLICY_DIR/$1" "$(image_of "$1")" "$2" ;;
   csi-*) "$ROOT/hack/lab/archive.sh" "$SIDECAR_DIR/$1" "$(image_of "$1")" "$2" ;;
   *) exclusively bud "$1" --target "$1" --build-arg PROGRAMS=prebuilt --build-arg TOOLS=installed -f "$ROOT/Dockerfile" "$ROOT" "$2" ;;
   esac
@@ -148,6 +148,7 @@ main() {
   mkdir -p "$CACHE"
   SIDECAR_DIR=$("$ROOT/hack/lab/build.sh" sidecars)
   [[ " $* " != *" suite "* ]] || SUITE_DIR=$("$ROOT/hack/lab/build.sh" suite)
+  [[ " $* " != *" network-policies "* ]] || POLICY_DIR=$("$ROOT/hack/lab/build.sh" policies)
   for name in "$@"; do
     [[ " ${KNOWN[*]} " == *" $name "* ]] || die "no image $name; there are: ${KNOWN[*]}"
     [[ " ${PRODUCT[*]} " != *" $name "* ]] || [ -x "$ROOT/bin/cask-$name" ] || die "no bin/cask-$name; run make build first"

@@ -6,6 +6,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 CACHE=${CASK_CACHE:-${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/cask}
 KUBE_VERSION=${KUBE_VERSION:-1.34.3} # of the lab
 ZFS_TAG=caskzfs # see with_zfs
+COMPILER_GOGC=400 # the Go compiler takes a fifth less CPU time for some more memory
 
 # A script that runs others exports CASK_CLOCK, the time when it began: the seconds
 # that they print go on from there.

@@ -4,6 +4,7 @@
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
+export GOGC=$COMPILER_GOGC
 
 STATICCHECK=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # Names, comments and their form are the style tests' business.

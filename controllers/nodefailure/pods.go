@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	schedulingv1 "k8s.io/component-helpers/scheduling/corev1"
@@ -109,9 +110,9 @@ func (s *Snapshot) fits(p *corev1.Pod) bool {
 			return false
 		}
 		matches, err := affinity.Match(&n)
-		_, tainted := schedulingv1.FindMatchingUntoleratedTaint(n.Spec.Taints, p.Spec.Tolerations, func(t *corev1.Taint) bool {
+		_, tainted := schedulingv1.FindMatchingUntoleratedTaint(logr.Discard(), n.Spec.Taints, p.Spec.Tolerations, func(t *corev1.Taint) bool {
 			return t.Effect != corev1.TaintEffectPreferNoSchedule
-		})
+		}, true) // a pod has the operators Lt and Gt only in a cluster that allows them
 		return err == nil && matches && !tainted
 	})
 }

@@ -23,7 +23,7 @@ build() {
   local flags=(-trimpath -buildvcs=false -tags "netgo,osusergo,without_kubernetes") programs=(./cmd/kubectl-cask ./cmd/target ./cmd/replica)
   export CGO_ENABLED=1
   mkdir -p "$BIN"
-  go build -v "${flags[@]}" -o "$BIN/" "${programs[@]}" 2>&1 | progress "packages" "$(go list -deps "${flags[@]}" "${programs[@]}" | wc -l)"
+  GOGC=$COMPILER_GOGC go build -v "${flags[@]}" -o "$BIN/" "${programs[@]}" 2>&1 | progress "packages" "$(go list -deps "${flags[@]}" "${programs[@]}" | wc -l)"
   ln -sf target "$BIN/cask-target"
   ln -sf replica "$BIN/cask-replica"
 }

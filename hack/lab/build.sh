@@ -2,11 +2,11 @@
 # build.sh: gets what the lab cluster runs, cached by content under
 # ${CASK_CACHE:-~/.cache/cask}: Kubernetes, Kubernetes' own tests of storage
 # drivers, the CSI sidecars, Helm, and the lab's own small programs.
-#   build.sh kube|suite|sidecars|helm|tools    prints the folder of the result
+#   build.sh kube|suite|sidecars|policies|helm|tools    prints the folder of the result
 set -euo pipefail
 . "$(dirname "$0")/../lib.sh"
 LAB=$ROOT/hack/lab
-export CGO_ENABLED=0 GOFLAGS=-buildvcs=false GOWORK=off
+export CGO_ENABLED=0 GOFLAGS=-buildvcs=false GOWORK=off GOGC=$COMPILER_GOGC
 KUBE_TAGS=providerless,grpcnotrace # the same for kube and suite, so that they share compiled packages
 
 go_version() { go env GOVERSION; }
@@ -62,8 +62,16 @@ build_suite() {
 build_sidecars() {
   step "building the CSI sidecars"
   mkdir -p "$1"
-  go_build "$LAB/sidecars" "$1/" -ldflags "-s -w" tool
+  local programs
+  mapfile -t programs < <(grep -o 'github.com/kubernetes-csi/.*/cmd/.*' "$LAB/sidecars/go.mod")
+  go_build "$LAB/sidecars" "$1/" -ldflags "-s -w" "${programs[@]}"
   mv "$1/snapshot-controller" "$1/csi-snapshot-controller" # like the names of the others
+}
+
+build_policies() {
+  step "building what enforces network policies"
+  mkdir -p "$1"
+  go_build "$LAB/sidecars" "$1/network-policies" -ldflags "-s -w" sigs.k8s.io/kube-network-policies/cmd
 }
 
 build_helm() {
@@ -86,8 +94,9 @@ main() {
   kube) key=$(versioned_key "$LAB"/kube/{main.go,go.mod,go.sum}) ;;
   suite) key=$(versioned_key "$LAB/kube") ;;
   sidecars | helm) key=$(compiled_key "$LAB/$1") ;;
+  policies) key=$(compiled_key "$LAB/sidecars") ;;
   tools) key=$(content_key "$LAB/pause" "$LAB/forward" -- "$(go_version)") ;;
-  *) die "usage: build.sh kube|suite|sidecars|helm|tools" ;;
+  *) die "usage: build.sh kube|suite|sidecars|policies|helm|tools" ;;
   esac
   out=$CACHE/$1/$key
   cached "$out" "build_$1" >&2

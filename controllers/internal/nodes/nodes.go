@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	schedulingv1 "k8s.io/component-helpers/scheduling/corev1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -58,7 +60,7 @@ func Closed(n *corev1.Node, tolerated []v1alpha1.Toleration) *v1alpha1.ClosedNod
 func untolerated(n *corev1.Node, tolerations []corev1.Toleration) (taint *corev1.Taint, passing bool) {
 	for i := range n.Spec.Taints {
 		t := &n.Spec.Taints[i]
-		if t.Effect == corev1.TaintEffectPreferNoSchedule || slices.ContainsFunc(tolerations, func(o corev1.Toleration) bool { return o.ToleratesTaint(t) }) {
+		if t.Effect == corev1.TaintEffectPreferNoSchedule || schedulingv1.TolerationsTolerateTaint(logr.Discard(), tolerations, t, true) {
 			continue
 		}
 		if !passes(t) {

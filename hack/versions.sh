@@ -1,12 +1,12 @@
 #!/bin/bash
 # versions.sh: the demo, and some tests of claims, on each Kubernetes version that Cask
-# supports. The versions come from conda-forge: see CONTRIBUTING.md.
+# supports. Those that conda-forge lacks are compiled: see CONTRIBUTING.md.
 #   VERSIONS="1.30.3 1.33.4"   other versions
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
 
-VERSIONS=${VERSIONS:-1.30.3 1.31.4 1.32.3 1.33.4 1.34.3}
+VERSIONS=${VERSIONS:-1.30.3 1.31.4 1.32.3 1.33.4 1.34.3 1.37.3}
 TESTS='^(TestGrows|TestSnapshots|TestFileSystems)$'
 
 # check runs everything on one version. Being in a condition, it has to care for its own

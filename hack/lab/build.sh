@@ -38,13 +38,32 @@ download_kube() {
     rm -r "$env"
 }
 
+# kube_module sets MODULE to the module that builds KUBE_VERSION.
+kube_module() {
+  MODULE=$LAB/kube
+  ! grep -q "k8s.io/kubernetes v$KUBE_VERSION$" "$MODULE/go.mod" || return 0
+  MODULE=$CACHE/kube-module/$(versioned_key "$LAB/kube")
+  cached "$MODULE" other_module
+}
+
+# other_module DIR copies the lab's module for another version. The go.mod of Kubernetes names
+# its own parts by folder; here they need their published versions.
+other_module() {
+  cp -r "$LAB/kube" "$1"
+  cd "$1"
+  sed -i '/^require (/,/^)/d; /^replace (/,/^)/d' go.mod
+  sed -n "s|^\t\(k8s.io/[^ ]*\) => ./staging.*|replace \1 => \1 v0.${KUBE_VERSION#1.}|p" \
+    "$(go list -m -f '{{.GoMod}}' "k8s.io/kubernetes@v$KUBE_VERSION")" >>go.mod
+  go mod edit -require "k8s.io/kubernetes@v$KUBE_VERSION"
+  go mod tidy
+}
+
 compile_kube() {
   local prefix=k8s.io/component-base/version minor
   minor=$(cut -d. -f2 <<<"$KUBE_VERSION")
-  grep -q "k8s.io/kubernetes v$KUBE_VERSION$" "$LAB/kube/go.mod" ||
-    die "Kubernetes $KUBE_VERSION can only be downloaded: install micromamba, or unset KUBE_VERSION"
+  kube_module
   step "building Kubernetes $KUBE_VERSION and etcd (about 15 CPU minutes, once; with micromamba they would be downloaded)"
-  go_build "$LAB/kube" "$1/kube" -tags $KUBE_TAGS -ldflags "-s -w -X $prefix.gitVersion=v$KUBE_VERSION \
+  go_build "$MODULE" "$1/kube" -tags $KUBE_TAGS -ldflags "-s -w -X $prefix.gitVersion=v$KUBE_VERSION \
     -X $prefix.gitMajor=1 -X $prefix.gitMinor=$minor -X $prefix.gitTreeState=clean -X $prefix.buildDate=2026-01-01T00:00:00Z" .
   for program in etcd kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl; do
     ln -s kube "$1/$program"
@@ -54,8 +73,9 @@ compile_kube() {
 # build_suite: the tests, the ginkgo program that runs them, and agnhost, which their pods run.
 build_suite() {
   step "building Kubernetes' storage suite"
+  kube_module
   mkdir -p "$1"
-  go_build "$LAB/kube" "$1/" -tags $KUBE_TAGS -ldflags "-s -w" tool
+  go_build "$MODULE" "$1/" -tags $KUBE_TAGS -ldflags "-s -w" tool
   nice -n 5 go test -c -vet=off -trimpath -tags $KUBE_TAGS -ldflags "-s -w" -o "$1/storage.test" ./suite
 }
 

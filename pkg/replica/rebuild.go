@@ -74,7 +74,7 @@ func (c *Core) canContinue(m *replication.Message) bool {
 // changed lists what changed after the operation Base: up to now, or up to the snapshot
 // Seq.
 func (c *Core) changed(m *replication.Message, reply Reply) {
-	id, span := m.ID, store.Span{Since: m.Base, Snapshot: m.Seq}
+	id, part, span := m.ID, m.Extent, store.Span{Since: m.Base, Snapshot: m.Seq}
 	c.onStore(func(s store.Store) {
 		m := replication.Message{Type: replication.Extents, ID: id}
 		var err error
@@ -86,9 +86,23 @@ func (c *Core) changed(m *replication.Message, reply Reply) {
 		if err != nil {
 			m.Code, m.Text = snapshotCode(err), err.Error()
 		}
-		m.Extents = block.Set(m.Extents).Coarse(replication.MaxExtents)
+		m.Extents = fitted(m.Extents, part)
 		reply(m)
 	})
+}
+
+// fitted makes a list fit into a message. If only a part is asked for, the target can ask
+// again. Then all extents stay exact but the last one, which stands for the rest.
+func fitted(all block.Set, part block.Extent) block.Set {
+	const most = replication.MaxExtents
+	if part.Len == 0 {
+		return all.Coarse(most)
+	}
+	if all = all.Within(part); len(all) > most {
+		all[most-1].Len = all[len(all)-1].End() - all[most-1].Off
+		return all[:most]
+	}
+	return all
 }
 
 // copied records how far a rebuild has come.

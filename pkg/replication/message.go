@@ -75,7 +75,7 @@ const (
 	Tail                    // the recent operation Seq → TailOp
 	Ping                    // → Pong if the epoch still stands
 	Rebuild                 // stop counting; Base is common, ops of History follow from Seq+1, there is Size → Extents
-	Changed                 // what changed after Base, up to the snapshot Seq when not 0 → Extents
+	Changed                 // what changed after Base, up to the snapshot Seq when not 0, in Extent when not empty → Extents
 	Copy                    // unnumbered content: Extent, Data (none: zeroes) → Done; ErrMedium: that did not help
 
 	State   // all about the replica

@@ -43,11 +43,11 @@ type shared struct {
 }
 
 // queues are the requests of hosts that wait to be sent to replicas.
-type queues struct{ snapshots, writes, reads, flushes []*Request }
+type queues struct{ snapshots, writes, reads, flushes, lists []*Request }
 
 // refuse completes the requests that wait.
 func (s *shared) refuse(err error) {
-	for _, rs := range [][]*Request{s.waiting.snapshots, s.waiting.writes, s.waiting.reads, s.waiting.flushes} {
+	for _, rs := range [][]*Request{s.waiting.snapshots, s.waiting.writes, s.waiting.reads, s.waiting.flushes, s.waiting.lists} {
 		for _, r := range rs {
 			s.complete(r, err)
 		}

@@ -51,7 +51,8 @@ func New(cfg Config) *Core {
 		changes: &changes{shared: s}, growth: &growth{shared: s}, snapshots: &snapshots{shared: s}, reads: &reads{shared: s}, flushes: &flushes{shared: s},
 		verifications: &verifications{shared: s}, blanks: &blanks{shared: s}}
 	c.writes = &writes{shared: s, rebuilds: c.rebuilds, repairs: c.repairs}
-	s.activities = []activity{c.recovery, c.rebuilds, c.repairs, c.changes, c.growth, c.snapshots, c.writes, c.reads, c.flushes, c.verifications, c.blanks}
+	s.activities = []activity{c.recovery, c.rebuilds, c.repairs, c.changes, c.growth, c.snapshots, c.writes, c.reads, c.flushes, c.verifications, c.blanks,
+		&differences{shared: s}}
 	return c
 }
 
@@ -158,7 +159,9 @@ func (c *Core) Submit(now Time, r *Request) {
 		c.complete(r, block.ErrSessionOver)
 	case r.Op == block.OpRead || r.Op == OpListSnapshots:
 		c.waiting.reads = append(c.waiting.reads, r)
-	case r.Op == OpSnapshot:
+	case r.Op == OpChanged:
+		c.waiting.lists = append(c.waiting.lists, r)
+	case r.Op == OpSnapshot || r.Op == OpPrepare:
 		c.waiting.snapshots = append(c.waiting.snapshots, r)
 	case r.Op == block.OpFlush:
 		c.waiting.flushes = append(c.waiting.flushes, r)

@@ -22,9 +22,12 @@ type Request struct {
 	// Session is what Core.Session returned when the host's session began.
 	Session history.Epoch
 
-	Name      string               // OpSnapshot
+	Name      string               // OpSnapshot, OpHold, OpRelease
+	Held      bool                 // OpSnapshot: only if writes have waited since the OpHold of this Name
 	Base      history.Seq          // the snapshot to read or drop; 0: read the volume
 	Snapshots []store.SnapshotInfo // OpListSnapshots: set on completion
+	Since     history.Seq          // OpChanged
+	Changed   Page                 // OpChanged: set on completion
 
 	at      Time        // when it was submitted
 	givenUp bool        // no one waits for it: see Core.GiveUp
@@ -43,6 +46,10 @@ const (
 	OpSnapshot      block.Op = 0x80 + iota // take the snapshot Name, unless there is one with that name
 	OpDropSnapshot                         // drop the snapshot Base, if it exists
 	OpListSnapshots                        // set Snapshots
+	OpPrepare                              // have the replicas make room for a snapshot
+	OpHold                                 // have writes wait for the snapshot Name, at most for HoldTime
+	OpRelease                              // end the hold for Name without a snapshot
+	OpChanged                              // list what changed after Since up to Base, from Extent.Off on
 )
 
 // ErrNoSnapshot completes a read of a snapshot that does not exist.

@@ -26,7 +26,11 @@ func (s *snapshots) advance() {
 		if !s.next.givenUp && !s.hasRoom() {
 			return
 		}
-		s.waiting.writes = append(s.waiting.writes, s.next)
+		if s.next.Op == OpPrepare {
+			s.complete(s.next, nil)
+		} else {
+			s.waiting.writes = append(s.waiting.writes, s.next)
+		}
 		s.next = nil
 	}
 }

@@ -16,6 +16,7 @@ type writes struct {
 	rebuilds *rebuilds
 	repairs  *repairs
 	slack    slack
+	hold     hold
 }
 
 // advance sends waiting writes, as far as the window allows and no rebuild or repair has
@@ -28,6 +29,18 @@ func (w *writes) advance() {
 	if len(w.waiting.writes) == 0 {
 		return
 	}
+	held := w.holds()
+	if w.issue(); held && !w.holds() {
+		w.issue() // those that were in front of the snapshot
+	}
+	for _, p := range w.peers {
+		p.stream()
+	}
+	w.trim()
+}
+
+// issue numbers the writes that need not wait.
+func (w *writes) issue() {
 	kept := w.waiting.writes[:0]
 	for i, r := range w.waiting.writes {
 		if r.givenUp {
@@ -42,18 +55,16 @@ func (w *writes) advance() {
 			w.complete(r, block.ErrRange)
 			continue
 		}
-		if !inside || w.rebuilds.locks(r.Extent) || w.repairs.locks(r.Extent) {
+		if !inside || r.Op < OpSnapshot && w.holds() || w.rebuilds.locks(r.Extent) || w.repairs.locks(r.Extent) {
 			kept = append(kept, r)
 			continue
 		}
-		w.number(r)
+		if w.passesHold(r) {
+			w.number(r)
+		}
 	}
 	clear(w.waiting.writes[len(kept):])
 	w.waiting.writes = kept
-	for _, p := range w.peers {
-		p.stream()
-	}
-	w.trim()
 }
 
 // full reports whether the next write must wait for an acknowledgement.
@@ -151,7 +162,7 @@ func (w *writes) reset() {
 		}
 	}
 	w.waiting.writes = append(again, w.waiting.writes...)
-	w.log.backlog = backlog{}
+	w.log.backlog, w.hold = backlog{}, hold{}
 }
 
 // status counts the acknowledged operations that only one voter has.

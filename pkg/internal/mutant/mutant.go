@@ -122,5 +122,9 @@ const (
 	SizeKept       // a rebuilt replica keeps the size that it had
 	ResizeRoomless // the volume grows before every replica has room
 
+	// Groups of snapshots (pkg/volume: hold.go).
+	HoldIgnored  // writes go on during a hold
+	HoldOutlived // a snapshot of a group is taken after its hold has ended
+
 	Count
 )

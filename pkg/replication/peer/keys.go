@@ -34,7 +34,8 @@ type Keys struct {
 	// Encrypt has the connections that this process makes be encrypted.
 	Encrypt bool
 
-	use use
+	use   use
+	given string // the key itself, in place of Dir
 }
 
 // use is what the connections are for. Those for snapshots always need a proof.
@@ -55,8 +56,14 @@ func (k Keys) ForSnapshots() Keys {
 // ForSource returns the keys for connections to the volume that this one is a copy of. They
 // are always encrypted.
 func (k Keys) ForSource() Keys {
-	k.use, k.Encrypt = copies, k.Dir != ""
+	k.use, k.Encrypt = copies, k.Dir != "" || k.given != ""
 	return k
+}
+
+// SnapshotsOf returns the keys that read the snapshots of the volume with this KeyFile.
+func SnapshotsOf(text []byte) (Keys, error) {
+	key, err := ParseKey(text)
+	return Keys{given: string(snapshotKey(key))}, err
 }
 
 // SnapshotKey derives the key that reads the snapshots of a volume, and can do nothing else
@@ -107,6 +114,9 @@ func (k *Keys) Flags(f *flag.FlagSet) {
 
 // load reads the folder. What cannot be read is not used.
 func (k Keys) load() (held, error) {
+	if k.given != "" {
+		return held{[]byte(k.given), true}, nil
+	}
 	if k.Dir == "" && k.Encrypt {
 		return held{}, fmt.Errorf("%w: encryption needs a folder with it", ErrProof)
 	}

@@ -15,7 +15,8 @@ import (
 // op is one operation of the history. If it never happened, its access has no calls.
 type op struct {
 	historytest.Access
-	size uint64 // of the volume at the first call
+	size uint64      // of the volume at the first call
+	seq  history.Seq // of a write that was acknowledged
 }
 
 // client is a host. It has several requests under way, and repeats those of a dead target at
@@ -151,7 +152,7 @@ func (c *client) start() {
 // access reads or writes a block.
 func (c *client) access(b, kind int) {
 	w := c.w
-	o := op{historytest.Access{Block: b, Write: kind == writing}, w.size.grown}
+	o := op{Access: historytest.Access{Block: b, Write: kind == writing}, size: w.size.grown}
 	r := &volume.Request{Op: block.OpRead, Extent: block.Extent{Off: uint64(b) * blockSize, Len: blockSize}} //nolint:gosec // not negative
 	if o.Write {
 		c.fill(&o, r)
@@ -278,7 +279,7 @@ func (c *client) completed(i int, q *volume.Request, err error) {
 		return
 	}
 	o := &c.w.ops[i]
-	o.Ret, o.Session = time.Duration(c.w.now), c.sessionName()
+	o.Ret, o.Session, o.seq = time.Duration(c.w.now), c.sessionName(), q.Seq()
 	if !o.Write {
 		c.checkTorn(o, q.Bufs[0])
 	}

@@ -139,3 +139,18 @@ func TestMutants(t *testing.T) {
 		}
 	}
 }
+
+// TestMutantsOfGroups: these rules show only with several volumes.
+func TestMutantsOfGroups(t *testing.T) {
+	defer mutant.Set(mutant.None)
+	for name, id := range map[string]mutant.ID{"HoldIgnored": mutant.HoldIgnored, "HoldOutlived": mutant.HoldOutlived} {
+		mutant.Set(id)
+		var broken *Broken
+		for s := *first; s < *first+*seeds && broken == nil; s++ {
+			_, broken = runGroup(s)
+		}
+		if broken == nil || broken.Check != Snapshots {
+			t.Errorf("mutant %s survived: %v", name, broken)
+		}
+	}
+}

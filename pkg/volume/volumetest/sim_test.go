@@ -130,3 +130,28 @@ func replay(t *testing.T, s uint64) {
 	}
 	t.Fatalf("%v\ntrace:  %s\nreplay: make sim SEED=%d", broken, f.Name(), s)
 }
+
+// runGroup has two or three volumes of the kinds that lose no acknowledged write.
+func runGroup(seed uint64) (complete int, broken *Broken) {
+	var volumes []Options
+	for i := range 2 + seed%2 {
+		volumes = append(volumes, plan(3*seed+i, (seed+i)%5))
+	}
+	return RunGroup(volumes...)
+}
+
+func TestSimulationOfGroups(t *testing.T) {
+	if *seed != 0 {
+		t.Skip("one volume is replayed")
+	}
+	groups := 0
+	for s := *first; s < *first+max(*seeds/10, 20); s++ {
+		complete, broken := runGroup(s)
+		if groups += complete; broken != nil {
+			t.Fatalf("-first %d: %v", s, broken)
+		}
+	}
+	if t.Logf("%d complete groups", groups); groups == 0 {
+		t.Fail()
+	}
+}

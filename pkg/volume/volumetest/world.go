@@ -175,10 +175,14 @@ func (r *Result) Add(o Result) {
 	r.SessionsOver += o.SessionsOver
 }
 
+func newWorld(opt Options) *world {
+	return &world{opt: opt, rng: rand.New(rand.NewPCG(opt.Seed, 1)), now: ms,
+		starts: map[history.Epoch]history.Seq{}, numbered: map[number]numbered{}}
+}
+
 // Run simulates once. It returns the first failed check, nil if there is none.
 func Run(opt Options) (res Result, broken *Broken) {
-	w := &world{opt: opt, rng: rand.New(rand.NewPCG(opt.Seed, 1)), now: ms,
-		starts: map[history.Epoch]history.Seq{}, numbered: map[number]numbered{}}
+	w := newWorld(opt)
 	defer func() {
 		if p := recover(); p != nil {
 			w.fail(Protocol, "panic: %v\n%s", p, debug.Stack())

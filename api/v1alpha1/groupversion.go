@@ -11,7 +11,8 @@ var GroupVersion = schema.GroupVersion{Group: "cask.storage", Version: "v1alpha1
 
 // AddToScheme registers the types with a scheme.
 func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion, &StoragePool{}, &StoragePoolList{}, &Volume{}, &VolumeList{}, &Snapshot{}, &SnapshotList{})
+	s.AddKnownTypes(GroupVersion, &StoragePool{}, &StoragePoolList{}, &Volume{}, &VolumeList{}, &Snapshot{}, &SnapshotList{},
+		&ProtectionPolicy{}, &ProtectionPolicyList{})
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

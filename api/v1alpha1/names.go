@@ -1,5 +1,10 @@
 package v1alpha1
 
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
 // DriverName is the CSI driver's.
 const DriverName = "csi.cask.storage"
 
@@ -19,6 +24,19 @@ const (
 	LabelReplica = "cask.storage/replica" // ID of the replica in its Volume
 	LabelPool    = "cask.storage/pool"    // name of the StoragePool
 )
+
+// Labels on snapshots.
+const (
+	LabelGroup  = "cask.storage/group"  // Snapshot: name of its group
+	LabelFreeze = "cask.storage/freeze" // Snapshot: NodeLabel of the node that is to freeze the file system
+	LabelPolicy = "cask.storage/policy" // VolumeSnapshot, VolumeGroupSnapshot: the ProtectionPolicy that may delete it
+)
+
+// NodeLabel stands for a node in a label, which its name can be too long for.
+func NodeLabel(node string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(node))) }
+
+// AnnotationCompare on a Snapshot has the seq of an earlier one, and asks for status.difference.
+const AnnotationCompare = "cask.storage/compare"
 
 // Values of LabelRole.
 const (

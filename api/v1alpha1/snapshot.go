@@ -9,12 +9,49 @@ import (
 )
 
 // SnapshotSpec says what a snapshot is of.
+// +kubebuilder:validation:XValidation:rule="has(self.group) == has(oldSelf.group) && (!has(self.group) || self.group == oldSelf.group)",message="the group of a snapshot cannot change"
 type SnapshotSpec struct {
 	// Name of the Volume.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=50
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="the volume of a snapshot cannot change"
 	Volume string `json:"volume"`
+	// Snapshots of other volumes that are of the same instant.
+	// +optional
+	Group *SnapshotGroup `json:"group,omitempty"`
+}
+
+// SnapshotGroup is the same in all snapshots of a group. They have its name in the label
+// cask.storage/group.
+type SnapshotGroup struct {
+	// Identifier of this attempt to take the group. After an interruption all snapshots are
+	// deleted, and new ones have another identifier.
+	// +kubebuilder:validation:MaxLength=63
+	Attempt string `json:"attempt"`
+	// Number of snapshots in the group.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=32
+	Members int32 `json:"members"`
+}
+
+// MaxGroup is the largest number of snapshots in a group. The schema has the same number.
+const MaxGroup = 32
+
+// The steps of a snapshot that others take part in, in their order.
+const (
+	StepPrepared = "Prepared" // the replicas have room
+	StepFreezing = "Freezing" // the node is to freeze the file system
+	StepQuiet    = "Quiet"    // it is frozen, or will not be
+	StepHolding  = "Holding"  // writes wait for the other volumes of the group
+	StepEnded    = "Ended"    // the condition Ready has the result
+)
+
+// SnapshotDifference is the answer to the annotation cask.storage/compare.
+type SnapshotDifference struct {
+	// Number of the earlier snapshot in the history of the volume.
+	Since int64 `json:"since"`
+	// Size of the records that changed between the two.
+	Bytes int64 `json:"bytes"`
 }
 
 // SnapshotStatus is what the target and the operator say about a snapshot.
@@ -31,6 +68,17 @@ type SnapshotStatus struct {
 	// When the snapshot was taken.
 	// +optional
 	TakenAt *metav1.Time `json:"takenAt,omitempty"`
+	// Progress of a snapshot that the node or other volumes take part in: Prepared, Freezing,
+	// Quiet, Holding or Ended.
+	// +optional
+	Step string `json:"step,omitempty"`
+	// Whether the file system was frozen while the snapshot was taken. Written by its node,
+	// a moment after the snapshot is ready.
+	// +optional
+	Frozen bool `json:"frozen,omitempty"`
+	// Answer to the annotation cask.storage/compare.
+	// +optional
+	Difference *SnapshotDifference `json:"difference,omitempty"`
 	// Volumes that still read their content from the snapshot. It is dropped after the last one
 	// has copied everything. Written by the operator.
 	// +optional
@@ -84,6 +132,10 @@ func (s *Snapshot) Handle() string {
 // ReasonTooManySnapshots is the reason of a Snapshot that is not Ready because its volume has
 // the maximum. With ReasonNoRoom, a pool lacks the space to keep the content.
 const ReasonTooManySnapshots = "TooManySnapshots"
+
+// ReasonGroupInterrupted is the reason of a Snapshot that will never be taken, because its group
+// could not be of one instant.
+const ReasonGroupInterrupted = "GroupInterrupted"
 
 // SnapshotList is a list of Snapshots.
 // +kubebuilder:object:root=true

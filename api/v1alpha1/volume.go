@@ -19,6 +19,8 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.authentication) || self.authentication == 'none' || self.frontend == 'nvme'",message="authentication nodes is only for frontend nvme"
 // +kubebuilder:validation:XValidation:rule="self.frontend == 'iscsi' || !has(self.initiators) && !has(self.authenticationSecret)",message="initiators and authenticationSecret are for frontend iscsi: with frontend nvme only attached nodes may connect"
 // +kubebuilder:validation:XValidation:rule="has(self.source) == has(oldSelf.source) && (!has(self.source) || self.source.snapshot == oldSelf.source.snapshot && quantity(string(self.source.size)).compareTo(quantity(string(oldSelf.source.size))) == 0)",message="source cannot change: create another volume"
+// +kubebuilder:validation:XValidation:rule="(has(self.readOnly) && self.readOnly) == (has(oldSelf.readOnly) && oldSelf.readOnly)",message="readOnly cannot change: create another volume"
+// +kubebuilder:validation:XValidation:rule="has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment) : !has(self.readers)",message="a readOnly volume has a source, and readers in place of an attachment"
 type VolumeSpec struct {
 	// Size of the block device that the application sees, in bytes; a multiple of 1Mi. It
 	// can grow at any time. A larger size that the volume has not reached yet can be
@@ -130,7 +132,31 @@ type VolumeSpec struct {
 	// content in the background. Without a source the volume begins empty.
 	// +optional
 	Source *VolumeSource `json:"source,omitempty"`
+	// When a volume with a source copies it: background, as when absent, is after 10 minutes;
+	// linked is only when the source is deleted.
+	// +optional
+	// +kubebuilder:validation:Enum=background;linked
+	Clone string `json:"clone,omitempty"`
+	// Whether the volume shows its source and refuses writes. It is linked, and several nodes
+	// can use it.
+	// +optional
+	ReadOnly bool `json:"readOnly,omitempty"`
+	// The nodes that may use a readOnly volume now. Set by the CSI controller.
+	// +optional
+	// +listType=map
+	// +listMapKey=node
+	// +kubebuilder:validation:MaxItems=24
+	Readers []VolumeAttachment `json:"readers,omitempty"`
 }
+
+// MaxReaders is the number of nodes that a target has connections for. The schema has the same.
+const MaxReaders = 24
+
+// The values of Clone.
+const (
+	CloneBackground = "background"
+	CloneLinked     = "linked"
+)
 
 // VolumeSource names the content that a volume begins with.
 type VolumeSource struct {
@@ -316,6 +342,9 @@ type VolumeStatus struct {
 	// Where the content of a copy comes from. Absent for a volume that began empty.
 	// +optional
 	Source *VolumeSourceStatus `json:"source,omitempty"`
+	// The last request to go back to a snapshot.
+	// +optional
+	Rollback *VolumeRollback `json:"rollback,omitempty"`
 	// Size that hosts may use now. It becomes spec.size when every replica has room for it.
 	// +optional
 	Size *resource.Quantity `json:"size,omitempty"`
@@ -339,6 +368,21 @@ type VolumeStatus struct {
 	// +listMapKey=type
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// VolumeRollback asks the target to give the volume the content of one of its snapshots. It is
+// not in the spec, where a restore of the object would ask for it again.
+type VolumeRollback struct {
+	// Name of the Snapshot.
+	Snapshot string `json:"snapshot"`
+	// UID of the Snapshot.
+	UID string `json:"uid"`
+	// Whether the target has finished. Until then no node can attach the volume.
+	// +optional
+	Ended bool `json:"ended,omitempty"`
+	// Why it has ended without success.
+	// +optional
+	Failed string `json:"failed,omitempty"`
 }
 
 // VolumeVerification is the result of a comparison of the replicas.
@@ -494,6 +538,7 @@ func (v *Volume) FrontendPort() int {
 // +kubebuilder:resource:scope=Cluster,shortName=cvol
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z]([-a-z0-9]{0,48}[a-z0-9])?$')",message="a Volume's name starts with a letter, ends with a letter or digit, has only lowercase letters, digits and '-', and at most 50 of them: the names of its pods are derived from it"
 // +kubebuilder:validation:XValidation:rule="quantity(string(self.spec.size)).compareTo(quantity(string(oldSelf.spec.size))) >= 0 || has(self.status) && has(self.status.size) && quantity(string(self.spec.size)).compareTo(quantity(string(self.status.size))) >= 0",message="a volume can grow, not shrink: copy its data to a smaller volume"
+// +kubebuilder:validation:XValidation:rule="!has(self.status) || !has(self.status.rollback) || has(self.status.rollback.ended) && self.status.rollback.ended || !has(self.spec.attachment) && !has(self.spec.readers) && !has(self.spec.initiators)",message="a volume cannot be in use during a rollback"
 // +kubebuilder:printcolumn:name="Claim",type=string,JSONPath=`.spec.claim`
 // +kubebuilder:printcolumn:name="State",type=string,JSONPath=`.status.state`
 // +kubebuilder:printcolumn:name="In Sync",type=string,JSONPath=`.status.inSync`
@@ -553,6 +598,25 @@ func (v *Volume) Releasing() bool {
 func (v *Volume) Copying() bool {
 	return v.Spec.Source != nil && (v.Status.Source == nil || !v.Status.Source.Copied)
 }
+
+// Linked reports whether a copy waits with copying until its source is deleted.
+func (v *Volume) Linked() bool { return v.Spec.Clone == CloneLinked || v.Spec.ReadOnly }
+
+// Attachments are those of all nodes that may use the volume now.
+func (v *Volume) Attachments() []VolumeAttachment {
+	if a := v.Spec.Attachment; a != nil {
+		return []VolumeAttachment{*a}
+	}
+	return v.Spec.Readers
+}
+
+// InUse reports whether a host has the volume, or may get it without a new attachment.
+func (v *Volume) InUse() bool {
+	return len(v.Attachments()) > 0 || v.Status.Target.Attachment != "" || len(v.Spec.Initiators) > 0 || v.Annotations[AnnotationFenced] != ""
+}
+
+// RollingBack reports whether the content is on its way back to that of a snapshot.
+func (v *Volume) RollingBack() bool { return v.Status.Rollback != nil && !v.Status.Rollback.Ended }
 
 // Retired reports whether the volume is gone for its users, and only its snapshots keep it.
 func (v *Volume) Retired() bool {

@@ -59,6 +59,9 @@ func (v *Volume) Admit(ctx context.Context, hostNQN string) error {
 	if err != nil {
 		return fmt.Errorf("volume %s: %w: %w", v.o.Volume, ErrNotAdmitted, err)
 	}
+	if slices.ContainsFunc(obj.Spec.Readers, func(a v1alpha1.VolumeAttachment) bool { return a.Node == host.Node && a.ID == host.ID }) {
+		return nil // it cannot write, so no one needs to know when it is gone
+	}
 	if err := v.mayUse(obj, host); err != nil {
 		return err
 	}
@@ -159,7 +162,7 @@ func (v *Volume) publishedLocked(id string) {
 	v.publishes++
 }
 
-// Changed is closed when the Volume's attachment is another one.
+// Changed is closed when other hosts may use the Volume, and when a rollback begins or ends.
 func (v *Volume) Changed() <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()

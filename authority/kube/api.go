@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -49,6 +48,7 @@ func newServer(cfg *rest.Config, name string) (*server, error) {
 		c := rest.CopyConfig(cfg)
 		c.GroupVersion, c.APIPath, c.NegotiatedSerializer = &gv, path, codecs
 		c.ContentType, c.AcceptContentTypes = runtime.ContentTypeJSON, runtime.ContentTypeJSON
+		c.QPS, c.Burst = 50, 100 // with the default of 5, writes that wait for a group would wait for this limit
 		return rest.RESTClientFor(c)
 	}
 	cask, err := client(v1alpha1.GroupVersion, "/apis")
@@ -92,26 +92,21 @@ func (s *server) event(ctx context.Context, e *corev1.Event) error {
 	return s.core.Post().Namespace(e.Namespace).Resource("events").Body(e).Do(ctx).Error()
 }
 
-// ofVolume selects the Snapshots of the volume. The operator sets the label.
-func (s *server) ofVolume(watch bool, resourceVersion string) *metav1.ListOptions {
-	return &metav1.ListOptions{Watch: watch, ResourceVersion: resourceVersion,
-		LabelSelector: labels.SelectorFromSet(labels.Set{v1alpha1.LabelVolume: s.name}).String()}
-}
-
-func (s *server) listSnapshots(ctx context.Context) (*v1alpha1.SnapshotList, error) {
+func (s *server) listSnapshots(ctx context.Context, which metav1.ListOptions) (*v1alpha1.SnapshotList, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	all := &v1alpha1.SnapshotList{}
-	err := s.cask.Get().Resource("snapshots").VersionedParams(s.ofVolume(false, ""), metav1.ParameterCodec).Do(ctx).Into(all)
+	err := s.cask.Get().Resource("snapshots").VersionedParams(&which, metav1.ParameterCodec).Do(ctx).Into(all)
 	return all, err
 }
 
-func (s *server) watchSnapshots(ctx context.Context, resourceVersion string) (watch.Interface, error) {
-	return s.cask.Get().Resource("snapshots").VersionedParams(s.ofVolume(true, resourceVersion), metav1.ParameterCodec).Watch(ctx)
+func (s *server) watchSnapshots(ctx context.Context, which metav1.ListOptions) (watch.Interface, error) {
+	which.Watch = true
+	return s.cask.Get().Resource("snapshots").VersionedParams(&which, metav1.ParameterCodec).Watch(ctx)
 }
 
 func (s *server) updateSnapshot(ctx context.Context, snapshot *v1alpha1.Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return s.cask.Put().Resource("snapshots").Name(snapshot.Name).SubResource("status").Body(snapshot).Do(ctx).Error()
+	return s.cask.Put().Resource("snapshots").Name(snapshot.Name).SubResource("status").Body(snapshot).Do(ctx).Into(snapshot)
 }

@@ -65,6 +65,19 @@
 //	is releasing                     drops the snapshot and says released
 //	is gone                          nothing: a missing object proves nothing
 //
+// The node that freezes a file system, and the targets of a group, agree through status.step:
+//
+//	step      written when                              what follows
+//	--------  ----------------------------------------  -----------------------------------------
+//	Prepared  the replicas have room                    the target waits for the group
+//	Freezing  the label cask.storage/freeze asks for it the node freezes, and writes Quiet
+//	Quiet     it is frozen, or will not be              the target waits for the group
+//	Holding   writes wait (pkg/volume/hold.go)          when all hold, each takes its snapshot
+//	Ended     the snapshot is taken, or has failed      the node thaws
+//
+// So nothing pauses for a group of which one target is away. After any failure the CSI
+// controller deletes the group's Snapshots and creates new ones.
+//
 // # Concurrency
 //
 // All methods may be called from any goroutine. Volume.mu guards what is known of

@@ -30,15 +30,11 @@ func settingsOf(obj *v1alpha1.Volume, node string) (target.Settings, error) {
 		Addresses: map[quorum.ReplicaID]string{},
 		Size:      uint64(obj.Spec.Size.Value()), //nolint:gosec // the schema keeps it from being negative
 	}
-	if src := obj.Status.Source; obj.Spec.Source != nil {
-		if src == nil {
+	if obj.Spec.Source != nil {
+		if obj.Status.Source == nil {
 			return s, fmt.Errorf("volume %s: status.source, which says where its content comes from, is missing; restore it from a backup of the Volume", obj.Name)
 		}
-		s.Source = target.Source{Volume: src.Volume, Address: src.Address, Seq: history.Seq(src.Seq), //nolint:gosec // as the size
-			Size: uint64(obj.Spec.Source.Size.Value())} //nolint:gosec // as the size
-		if !src.Urgent {
-			s.Source.From = obj.CreationTimestamp.Add(copyAfter)
-		}
+		s.Source = sourceOf(obj)
 		s.Size += s.Source.Head()
 	}
 	if ask := obj.Annotations[v1alpha1.AnnotationVerify]; obj.Status.Verification == nil || ask != obj.Status.Verification.Request {
@@ -71,6 +67,20 @@ func settingsOf(obj *v1alpha1.Volume, node string) (target.Settings, error) {
 		return s, fmt.Errorf("volume %s: every replica is leaving", obj.Name)
 	}
 	return s, nil
+}
+
+func sourceOf(obj *v1alpha1.Volume) target.Source {
+	src := obj.Status.Source
+	s := target.Source{Volume: src.Volume, Address: src.Address, ReadOnly: obj.Spec.ReadOnly,
+		Seq: history.Seq(src.Seq), Size: uint64(obj.Spec.Source.Size.Value())} //nolint:gosec // neither is negative
+	switch {
+	case src.Urgent:
+	case obj.Linked():
+		s.From = obj.CreationTimestamp.AddDate(100, 0, 0)
+	default:
+		s.From = obj.CreationTimestamp.Add(copyAfter)
+	}
+	return s
 }
 
 // distance orders replicas by how near they are to read from.

@@ -3,46 +3,66 @@ package kube
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/pkg/block"
+	"github.com/cask-storage/cask/pkg/history"
+	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/target"
+	"github.com/cask-storage/cask/pkg/volume"
 )
 
 // snapshotAPI is what is needed of the API server for the Snapshots of one Volume.
 type snapshotAPI interface {
-	listSnapshots(ctx context.Context) (*v1alpha1.SnapshotList, error)
-	watchSnapshots(ctx context.Context, resourceVersion string) (watch.Interface, error)
+	listSnapshots(ctx context.Context, which metav1.ListOptions) (*v1alpha1.SnapshotList, error)
+	watchSnapshots(ctx context.Context, which metav1.ListOptions) (watch.Interface, error)
+	// updateSnapshot writes the status, and gives s the new version.
 	updateSnapshot(ctx context.Context, s *v1alpha1.Snapshot) error
 }
 
 // Waits of the Snapshots.
 const (
-	snapshotTime  = time.Minute      // for one that replicas must make room for
+	snapshotTime  = 2 * time.Minute  // for one that replicas must make room for
 	snapshotRetry = 10 * time.Second // after an error
 )
 
 // Snapshots has t take and drop the snapshots of the volume that Snapshot objects ask for,
 // until ctx ends.
 func (v *Volume) Snapshots(ctx context.Context, t target.Snapshotter) {
-	_ = v.again(ctx, "the Snapshots", func(ctx context.Context) error { return v.followSnapshots(ctx, t) }) // never ErrGone
+	_ = v.again(ctx, "the Snapshots", func(ctx context.Context) error { return v.followSnapshots(ctx, t) }) // Run reports ErrGone
+}
+
+// watchSnapshots returns some Snapshots, and a watch of what happens to them next.
+func (v *Volume) watchSnapshots(ctx context.Context, which metav1.ListOptions) ([]v1alpha1.Snapshot, watch.Interface, error) {
+	all, err := v.snapshots.listSnapshots(ctx, which)
+	if err != nil {
+		return nil, nil, err
+	}
+	which.ResourceVersion = all.ResourceVersion
+	w, err := v.snapshots.watchSnapshots(ctx, which)
+	return all.Items, w, err
 }
 
 // followSnapshots does what the present objects ask for, and then each that changes. It
-// returns when the watch ends, and a while after an object that could not be served.
+// returns when the watch ends, and a while after an object that could not be served. A rollback
+// comes first: no snapshot is taken or dropped in the middle of it.
 func (v *Volume) followSnapshots(ctx context.Context, t target.Snapshotter) error {
-	all, err := v.snapshots.listSnapshots(ctx)
+	changed := v.Changed()
+	if err := v.rollBack(ctx, t); err != nil {
+		return err
+	}
+	all, w, err := v.watchSnapshots(ctx, metav1.ListOptions{LabelSelector: v1alpha1.LabelVolume + "=" + v.o.Volume})
 	if err != nil {
 		return err
 	}
+	defer w.Stop()
 	var retry <-chan time.Time
 	serve := func(s *v1alpha1.Snapshot) {
 		if err := v.snapshot(ctx, t, s); err != nil && retry == nil {
@@ -50,20 +70,18 @@ func (v *Volume) followSnapshots(ctx context.Context, t target.Snapshotter) erro
 			retry = time.After(snapshotRetry)
 		}
 	}
-	for i := range all.Items {
-		serve(&all.Items[i])
+	for i := range all {
+		serve(&all[i])
 	}
-	w, err := v.snapshots.watchSnapshots(ctx, all.ResourceVersion)
-	if err != nil {
-		return err
-	}
-	defer w.Stop()
-	for {
+	for err == nil {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-retry:
 			return nil
+		case <-changed:
+			changed = v.Changed()
+			err = v.rollBack(ctx, t)
 		case e, ok := <-w.ResultChan():
 			if !ok || e.Type == watch.Error {
 				return nil
@@ -73,6 +91,7 @@ func (v *Volume) followSnapshots(ctx context.Context, t target.Snapshotter) erro
 			}
 		}
 	}
+	return err
 }
 
 // snapshot does what one object asks for.
@@ -89,19 +108,34 @@ func (v *Volume) snapshot(ctx context.Context, t target.Snapshotter, s *v1alpha1
 		}
 		s.Status.Released = true
 		setReady(s, metav1.ConditionFalse, "Deleted", "the volume no longer has the snapshot")
-	case s.DeletionTimestamp == nil && s.Status.Seq == 0:
-		taken, err := t.TakeSnapshot(ctx, string(s.UID))
-		if err != nil {
-			setReady(s, metav1.ConditionFalse, reasonOf(err), err.Error())
-			return errors.Join(err, v.snapshots.updateSnapshot(context.WithoutCancel(ctx), s))
-		}
-		now := metav1.Now()
-		s.Status.Epoch, s.Status.Seq = int64(taken.Epoch), int64(taken.Seq)        //nolint:gosec // they count
-		s.Status.Size = resource.NewQuantity(int64(taken.Size), resource.BinarySI) //nolint:gosec // at most the schema's
-		s.Status.TakenAt = &now
-		setReady(s, metav1.ConditionTrue, "Taken", fmt.Sprintf("operation %d of the volume", taken.Seq))
-	default:
+		return v.snapshots.updateSnapshot(ctx, s)
+	case s.Taken():
+		return v.compare(ctx, t, s)
+	case wanted(s):
+		return v.takeSnapshot(ctx, t, s)
+	}
+	return nil
+}
+
+// wanted reports whether a snapshot is still to be taken. A group has one attempt.
+func wanted(s *v1alpha1.Snapshot) bool {
+	return s.DeletionTimestamp == nil && s.Status.Seq == 0 && (s.Spec.Group == nil || s.Status.Step != v1alpha1.StepEnded)
+}
+
+// compare answers AnnotationCompare.
+func (v *Volume) compare(ctx context.Context, t target.Past, s *v1alpha1.Snapshot) error {
+	since, wrong := strconv.ParseUint(s.Annotations[v1alpha1.AnnotationCompare], 10, 62)
+	if have := s.Status.Difference; wrong != nil || have != nil && have.Since == signed(since) {
 		return nil
+	}
+	s.Status.Difference = &v1alpha1.SnapshotDifference{Since: signed(since)}
+	span := store.Span{Since: history.Seq(since), Snapshot: history.Seq(s.Status.Seq)} //nolint:gosec // it counts
+	err := volume.Lister(t.Changed).Each(ctx, span, 0, func(changed block.Set) error {
+		s.Status.Difference.Bytes += signed(changed.Bytes())
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	return v.snapshots.updateSnapshot(ctx, s)
 }
@@ -118,6 +152,8 @@ func reasonOf(err error) string {
 		return v1alpha1.ReasonNoRoom
 	case errors.Is(err, target.ErrTooManySnapshots):
 		return v1alpha1.ReasonTooManySnapshots
+	case errors.Is(err, errInterrupted):
+		return v1alpha1.ReasonGroupInterrupted
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, block.ErrFenced):
 		return "VolumeSuspended"
 	}

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -23,11 +24,12 @@ import (
 type objects struct {
 	mu      sync.Mutex
 	all     map[string]v1alpha1.Snapshot
-	watches []*watch.FakeWatcher
+	watches []*watch.RaceFreeFakeWatcher
+	version int
 	updated chan struct{}
 }
 
-func (o *objects) listSnapshots(context.Context) (*v1alpha1.SnapshotList, error) {
+func (o *objects) listSnapshots(context.Context, metav1.ListOptions) (*v1alpha1.SnapshotList, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	list := &v1alpha1.SnapshotList{}
@@ -37,10 +39,13 @@ func (o *objects) listSnapshots(context.Context) (*v1alpha1.SnapshotList, error)
 	return list, nil
 }
 
-func (o *objects) watchSnapshots(context.Context, string) (watch.Interface, error) {
+func (o *objects) watchSnapshots(context.Context, metav1.ListOptions) (watch.Interface, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	w := watch.NewFakeWithChanSize(100, false)
+	w := watch.NewRaceFreeFake()
+	for _, s := range o.all { // what has changed since the list
+		w.Modify(s.DeepCopy())
+	}
 	o.watches = append(o.watches, w)
 	return w, nil
 }
@@ -57,6 +62,8 @@ func (o *objects) updateSnapshot(_ context.Context, s *v1alpha1.Snapshot) error 
 
 // put stores a version; o.mu is held.
 func (o *objects) put(s *v1alpha1.Snapshot) {
+	o.version++
+	s.ResourceVersion = fmt.Sprint(o.version)
 	o.all[s.Name] = *s.DeepCopy()
 	for _, w := range o.watches {
 		w.Modify(s.DeepCopy())
@@ -96,9 +103,11 @@ func (o *objects) until(t *testing.T, name string, wanted func(v1alpha1.Snapshot
 
 // snapshotter notes the snapshots that it has.
 type snapshotter struct {
-	mu   sync.Mutex
-	have []string
-	err  error
+	target.Past
+	begun int // rollbacks
+	mu    sync.Mutex
+	have  []string
+	err   error
 }
 
 func (s *snapshotter) TakeSnapshot(_ context.Context, name string) (target.Snapshot, error) {

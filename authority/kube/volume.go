@@ -11,6 +11,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
@@ -178,7 +179,8 @@ func (v *Volume) observe(obj *v1alpha1.Volume) error {
 	}
 	before := v.latest
 	v.latest = obj.DeepCopy()
-	if before == nil || attachmentID(before) != attachmentID(obj) || !slices.Equal(before.Spec.Initiators, obj.Spec.Initiators) {
+	if before == nil || attachmentID(before) != attachmentID(obj) || !slices.Equal(before.Spec.Initiators, obj.Spec.Initiators) ||
+		!slices.Equal(before.Spec.Readers, obj.Spec.Readers) || before.RollingBack() != obj.RollingBack() {
 		v.tellLocked()
 	}
 	v.tellSettingsLocked(before, obj)
@@ -206,8 +208,8 @@ func (v *Volume) tellLocked() {
 }
 
 // version orders the versions of one object, as etcd numbers them.
-func version(obj *v1alpha1.Volume) uint64 {
-	n, err := strconv.ParseUint(obj.ResourceVersion, 10, 64)
+func version(obj metav1.Object) uint64 {
+	n, err := strconv.ParseUint(obj.GetResourceVersion(), 10, 64)
 	if err != nil {
 		return 0
 	}

@@ -20,6 +20,7 @@ type Found struct {
 	Now          time.Time
 	Snapshot     *v1alpha1.Snapshot
 	VolumeGone   bool
+	Retired      bool     // only snapshots keep the Volume
 	Users        []string // the Volumes that read from it, or will; sorted
 	Uninstalling bool     // the kind itself is being deleted; looked up for deleted Snapshots only
 }
@@ -53,7 +54,11 @@ func Decide(f Found) Plan {
 		ready(s, "VolumeMissing", fmt.Sprintf("Volume %s does not exist; delete this snapshot", s.Spec.Volume))
 	}
 	plan := Plan{Next: s}
-	if s.Annotations[v1alpha1.AnnotationTemporary] != "" && len(f.Users) == 0 {
+	switch {
+	case s.Annotations[v1alpha1.AnnotationTemporary] == "":
+	case len(f.Users) > 0:
+		plan.Delete = used && f.Retired
+	default:
 		left := s.CreationTimestamp.Add(abandoned).Sub(f.Now)
 		plan.Delete, plan.Again = used || left <= 0, max(left, 0)
 	}

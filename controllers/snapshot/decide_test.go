@@ -72,3 +72,14 @@ func TestDecide(t *testing.T) {
 		})
 	}
 }
+
+// TestSourceOfCloneDeleted: a linked clone does not keep the volume of a deleted claim.
+func TestSourceOfCloneDeleted(t *testing.T) {
+	for _, retired := range []bool{false, true} {
+		f := found(temporary)
+		f.Retired, f.Users, f.Snapshot.Status.UsedBy = retired, []string{"clone"}, []string{"clone"}
+		if plan := Decide(f); plan.Delete != retired {
+			t.Errorf("retired %v: %+v", retired, plan)
+		}
+	}
+}

@@ -99,8 +99,9 @@ func (r *Reconciler) gather(ctx context.Context, name string) (Found, error) {
 		}
 	}
 	slices.Sort(f.Users)
-	err := r.API.Get(ctx, client.ObjectKey{Name: f.Snapshot.Spec.Volume}, &v1alpha1.Volume{})
-	f.VolumeGone = apierrors.IsNotFound(err)
+	var of v1alpha1.Volume
+	err := r.API.Get(ctx, client.ObjectKey{Name: f.Snapshot.Spec.Volume}, &of)
+	f.VolumeGone, f.Retired = apierrors.IsNotFound(err), of.Retired()
 	if client.IgnoreNotFound(err) != nil || f.Snapshot.DeletionTimestamp == nil {
 		return f, client.IgnoreNotFound(err)
 	}

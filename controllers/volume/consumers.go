@@ -9,15 +9,26 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/pv"
 )
 
-// consumers looks for pods that want the volume while no node has it. A drain
+// consumers looks for copies and pods that want the volume while no node has it. A drain
 // moves the application, too: in between the volume is detached, and no time is
 // worse for stopping its replicas.
 func (g gatherer) consumers(ctx context.Context, s *Snapshot) error {
+	if s.Volume.Spec.Attachment != nil || !s.drained() {
+		return nil
+	}
+	var all v1alpha1.VolumeList
+	if err := g.cache.List(ctx, &all); err != nil {
+		return err
+	}
+	s.Consumed = slices.ContainsFunc(all.Items, func(v v1alpha1.Volume) bool {
+		return v.Copying() && v.InUse() && v.Status.Source != nil && v.Status.Source.Volume == s.Volume.Name
+	})
 	namespace, claim, ok := strings.Cut(s.Volume.Spec.Claim, "/")
-	if !ok || s.Volume.Spec.Attachment != nil || !s.drained() {
+	if !ok || s.Consumed {
 		return nil
 	}
 	var pods corev1.PodList

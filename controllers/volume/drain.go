@@ -114,9 +114,7 @@ func named(v *v1alpha1.Volume, annotation, name string) bool {
 
 // idle reports whether nothing uses the volume or is about to.
 func (p *pass) idle() bool {
-	v := p.Volume
-	return v.Spec.Attachment == nil && p.want.Target.Attachment == "" && !p.Consumed &&
-		len(v.Spec.Initiators) == 0 && v.Annotations[v1alpha1.AnnotationFenced] == ""
+	return !p.Volume.InUse() && !p.Consumed && !p.Volume.RollingBack()
 }
 
 // expected reports whether a replica is in sync, or can be expected to be without

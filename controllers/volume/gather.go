@@ -32,7 +32,7 @@ type Snapshot struct {
 	ClaimGone bool
 	// Updating is how many other volumes have their turn to be updated.
 	Updating int
-	// Consumed says that a pod wants the volume, although no node has it.
+	// Consumed says that a pod or a copy wants the volume, although no node has it.
 	Consumed bool
 
 	// The volume's own objects, by name.

@@ -98,8 +98,8 @@ func (p *pass) keysHolder() string {
 	if !built || d.Spec.Template.Annotations[resources.AnnotationKeys] == "" {
 		return "" // there have never been any
 	}
-	if a := p.Volume.Spec.Attachment; a != nil {
-		return "node " + a.Node
+	if all := p.Volume.Attachments(); len(all) > 0 {
+		return "node " + all[0].Node
 	}
 	if _, withdrawn := p.Volume.Annotations[v1alpha1.AnnotationFenced]; withdrawn {
 		return "the node that it was withdrawn from"

@@ -55,7 +55,7 @@ const reasonWaitsForSource = "WaitsForSource"
 //	------------------------------------  ---------------------------------------
 //	is missing, deleted or not taken      gets no place
 //	does not list the volume as a user    waits until package snapshot has done so
-//	lists it                              records where to read from
+//	lists it, also if deleted since       records where to read from
 //	is deleted later                      copies at once
 func (p *pass) source() bool {
 	if !p.Volume.Copying() {
@@ -70,15 +70,16 @@ func (p *pass) source() bool {
 		return true
 	}
 	name := p.Volume.Spec.Source.Snapshot
+	listed := x != nil && slices.Contains(x.Status.UsedBy, p.Volume.Name)
 	wait := func(reason, message string) bool {
 		p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, reason, message)
 		p.again(retryPlacement)
 		return false
 	}
 	switch {
-	case x == nil || x.DeletionTimestamp != nil || !x.Taken():
+	case x == nil || x.Status.Seq == 0 || !listed && (x.DeletionTimestamp != nil || !x.Taken()):
 		return wait("SourceMissing", fmt.Sprintf("snapshot %s does not exist, is deleted or was not taken; create a volume from another one", name))
-	case !slices.Contains(x.Status.UsedBy, p.Volume.Name):
+	case !listed:
 		return wait(reasonWaitsForSource, fmt.Sprintf("snapshot %s must list the volume in status.usedBy first; if this persists, see the log of cask-operator", name))
 	case p.Source.Address == "" || p.Source.Key == "":
 		return wait(reasonWaitsForSource, fmt.Sprintf("volume %s, which has snapshot %s, has no target that can serve it", x.Spec.Volume, name))

@@ -30,7 +30,8 @@ func TestSource(t *testing.T) {
 		reason string
 	}{
 		"missing":         {reason: "SourceMissing"},
-		"deleted":         {source: Source{Snapshot: taken(deleted), Address: "a:1", Key: "k"}, reason: "SourceMissing"},
+		"deleted":         {source: Source{Snapshot: taken(deleted), Address: "10.0.0.1:4501", Key: "k"}, want: known},
+		"deleted before":  {source: Source{Snapshot: taken(func(s *v1alpha1.Snapshot) { deleted(s); s.Status.UsedBy = nil })}, reason: "SourceMissing"},
 		"not taken":       {source: Source{Snapshot: taken(func(s *v1alpha1.Snapshot) { s.Status.Seq = 0 })}, reason: "SourceMissing"},
 		"not listed":      {source: Source{Snapshot: taken(func(s *v1alpha1.Snapshot) { s.Status.UsedBy = nil })}, reason: reasonWaitsForSource},
 		"without target":  {source: Source{Snapshot: taken(same)}, reason: reasonWaitsForSource},

@@ -41,7 +41,7 @@ func CheckOne(c *csi.VolumeCapability) error {
 		return fmt.Errorf("%w: none is given", ErrUnsupported)
 	}
 	mode := c.GetAccessMode().GetMode()
-	if !slices.Contains(single, mode) {
+	if !slices.Contains(single, mode) && !Shared(c) {
 		return fmt.Errorf("%w: access mode %v: a Cask volume can be used by one node at a time; use ReadWriteOnce or ReadWriteOncePod in the PVC", ErrUnsupported, mode)
 	}
 	if c.GetBlock() == nil && c.GetMount() == nil {
@@ -52,5 +52,10 @@ func CheckOne(c *csi.VolumeCapability) error {
 
 // ReadOnly says that c never writes.
 func ReadOnly(c *csi.VolumeCapability) bool {
-	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY
+	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY || Shared(c)
+}
+
+// Shared says that c is ReadOnlyMany, which only a volume that shows a snapshot can be.
+func Shared(c *csi.VolumeCapability) bool {
+	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
 }

@@ -15,12 +15,12 @@ func mountCap(mode csi.VolumeCapability_AccessMode_Mode, fs string) *csi.VolumeC
 	}
 }
 
-// Every access mode there is gets an answer, and only one-node modes a yes.
+// Every access mode there is gets an answer, and none with a writer among several nodes a yes.
 func TestAccessModes(t *testing.T) {
 	for n, name := range csi.VolumeCapability_AccessMode_Mode_name {
 		mode := csi.VolumeCapability_AccessMode_Mode(n)
 		err := CheckOne(mountCap(mode, ""))
-		if want := strings.HasPrefix(name, "SINGLE_NODE_"); (err == nil) != want {
+		if want := strings.HasPrefix(name, "SINGLE_NODE_") || name == "MULTI_NODE_READER_ONLY"; (err == nil) != want {
 			t.Errorf("%s: %v", name, err)
 		}
 		if err != nil && !errors.Is(err, ErrUnsupported) {

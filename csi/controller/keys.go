@@ -47,14 +47,14 @@ func (s *Server) keysFound(ctx context.Context, w wanted) error {
 
 // addKeys gives the node what it has to prove to the volume's target. It does not
 // depend on the StorageClass.
-func (s *Server) addKeys(ctx context.Context, v *v1alpha1.Volume, way *publishcontext.Context) (err error) {
+func (s *Server) addKeys(ctx context.Context, v *v1alpha1.Volume, node string, way *publishcontext.Context) (err error) {
 	if !v.NodesAuthenticate() {
 		return nil
 	}
 	store := nodekeys.Store{Client: s.opt.Client, Namespace: s.opt.Namespace}
-	if way.Keys, err = store.Seal(ctx, v.Name, v.Spec.Attachment.Node, *way); err != nil {
+	if way.Keys, err = store.Seal(ctx, v.Name, node, *way); err != nil {
 		return status.Errorf(codes.Unavailable, "volume %s: the keys that node %s must prove: %v; see the volume's condition %s",
-			v.Name, v.Spec.Attachment.Node, err, v1alpha1.ConditionSecret)
+			v.Name, node, err, v1alpha1.ConditionSecret)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -54,4 +55,11 @@ func (l *locked) ControllerExpandVolume(ctx context.Context, q *csi.ControllerEx
 
 func (l *locked) ControllerModifyVolume(ctx context.Context, q *csi.ControllerModifyVolumeRequest) (*csi.ControllerModifyVolumeResponse, error) {
 	return underLock(ctx, l, q.GetVolumeId(), l.ControllerServer.ControllerModifyVolume, q)
+}
+
+// Register adds all services of s to a gRPC server.
+func (s *Server) Register(to grpc.ServiceRegistrar) {
+	csi.RegisterControllerServer(to, Locked(s))
+	csi.RegisterGroupControllerServer(to, &groups{s: s})
+	csi.RegisterSnapshotMetadataServer(to, &metadata{s: s})
 }

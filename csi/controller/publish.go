@@ -35,11 +35,21 @@ func (s *Server) ControllerPublishVolume(ctx context.Context, q *csi.ControllerP
 	if err := forPods(v); err != nil {
 		return nil, err
 	}
+	if err := allows(v.Spec, q.GetVolumeCapability()); err != nil {
+		return nil, invalid("volume %s: %v", v.Name, err)
+	}
+	if v.Spec.ReadOnly {
+		own, err := s.addReader(ctx, v, q.GetNodeId())
+		if err != nil {
+			return nil, err
+		}
+		return s.published(ctx, v, own)
+	}
 	want := v1alpha1.VolumeAttachment{Node: q.GetNodeId(), ReadOnly: q.GetReadonly() || capability.ReadOnly(q.GetVolumeCapability())}
 	if err := s.attach(ctx, v, want); err != nil {
 		return nil, err
 	}
-	return s.published(ctx, v)
+	return s.published(ctx, v, *v.Spec.Attachment)
 }
 
 // forPods refuses what initiators outside of the cluster may have open: a file
@@ -69,8 +79,8 @@ func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.V
 	if have := v.Spec.Attachment; have != nil {
 		return attached(v.Name, *have, want)
 	}
-	if v.Releasing() {
-		return status.Errorf(codes.FailedPrecondition, "volume %s cannot be attached to node %s: its data is being deleted", v.Name, want.Node)
+	if err := attachable(v, want.Node); err != nil {
+		return err
 	}
 	want.ID = rand.Text()
 	v.Spec.Attachment = &want
@@ -80,6 +90,16 @@ func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.V
 		return fromAPI(err, "attach volume "+v.Name+" to node "+want.Node)
 	}
 	s.opt.Log.Info("attached", "volume", v.Name, "node", want.Node, "attachment", want.ID)
+	return nil
+}
+
+func attachable(v *v1alpha1.Volume, node string) error {
+	if v.Releasing() {
+		return status.Errorf(codes.FailedPrecondition, "volume %s cannot be attached to node %s: its data is being deleted", v.Name, node)
+	}
+	if v.RollingBack() {
+		return status.Errorf(codes.Unavailable, "volume %s is attached to node %s when its rollback to snapshot %s has ended", v.Name, node, v.Status.Rollback.Snapshot)
+	}
 	return nil
 }
 
@@ -103,8 +123,7 @@ func free(v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) bool {
 }
 
 // published waits for the target and describes the way to it.
-func (s *Server) published(ctx context.Context, v *v1alpha1.Volume) (*csi.ControllerPublishVolumeResponse, error) {
-	own := *v.Spec.Attachment
+func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) (*csi.ControllerPublishVolumeResponse, error) {
 	err := s.until(ctx, s.opt.PublishTimeout, func(ctx context.Context) (bool, error) {
 		if free(v, own) {
 			return true, nil
@@ -124,9 +143,9 @@ func (s *Server) published(ctx context.Context, v *v1alpha1.Volume) (*csi.Contro
 	way := publishcontext.Context{
 		Address: v.Status.Target.Address, NQN: publishcontext.VolumeNQN(v.Name), NSID: publishcontext.NSID,
 		Attachment: own.ID, ReadOnly: own.ReadOnly, UID: string(v.UID), Frontend: spokenTo(v), Authentication: proven(v),
-		Unused: unusedBefore(v), Copy: v.Spec.Source != nil,
+		Unused: unusedBefore(v), Copy: v.Spec.Source != nil || v.Status.Rollback != nil, // the file system can be smaller than the volume
 	}
-	if err := s.addKeys(ctx, v, &way); err != nil {
+	if err := s.addKeys(ctx, v, own.Node, &way); err != nil {
 		return nil, err
 	}
 	return &csi.ControllerPublishVolumeResponse{PublishContext: way.Map()}, nil
@@ -162,6 +181,9 @@ func (s *Server) ControllerUnpublishVolume(ctx context.Context, q *csi.Controlle
 	}
 	if err != nil {
 		return nil, err
+	}
+	if v.Spec.ReadOnly {
+		return ok, s.removeReader(ctx, v, q.GetNodeId())
 	}
 	have := v.Spec.Attachment
 	_, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]

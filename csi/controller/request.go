@@ -75,6 +75,10 @@ func parseCreate(q *csi.CreateVolumeRequest) (wanted, error) {
 		return w, invalid("volume %s: %v", w.csiName, err)
 	}
 	w.spec = spec
+	w.spec.ReadOnly = q.GetVolumeContentSource() != nil && capability.Shared(q.GetVolumeCapabilities()[0])
+	if err := allows(w.spec, q.GetVolumeCapabilities()...); err != nil {
+		return w, invalid("volume %s: %v", w.csiName, err)
+	}
 	if w.spec.Authentication == v1alpha1.AuthenticationNodes && w.name != w.csiName {
 		return w, invalid("volume %s: with parameter %q its object must have the same name, because the StorageClass derives the name of the Secret from it; use a name of at most "+
 			"%d lowercase letters, digits and - that starts with a letter, or omit the parameter", w.csiName, ParamNodesProve, v1alpha1.MaxVolumeName)
@@ -157,6 +161,9 @@ func (w wanted) differs(v *v1alpha1.Volume) string {
 	}
 	if a, b := sourceOf(v.Spec), sourceOf(w.spec); a != b {
 		return fmt.Sprintf("its content comes from snapshot %q, requested is %q", a, b)
+	}
+	if v.Spec.ReadOnly != w.spec.ReadOnly {
+		return "it has another access mode"
 	}
 	want := settings.Of(w.spec)
 	for i, have := range settings.Of(v.Spec) {

@@ -186,8 +186,8 @@ func (s *Server) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if a := v.Spec.Attachment; a != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is attached to node %s; delete the pods that use it first", name, a.Node)
+	if all := v.Attachments(); len(all) > 0 {
+		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is attached to node %s; delete the pods that use it first", name, all[0].Node)
 	}
 	if v.DeletionTimestamp.IsZero() {
 		// The version guards against an attachment made since.
@@ -229,10 +229,11 @@ func (s *Server) ValidateVolumeCapabilities(ctx context.Context, q *csi.Validate
 	if len(q.GetVolumeCapabilities()) == 0 {
 		return nil, invalid("volume %s: volume capabilities are required", q.GetVolumeId())
 	}
-	if err := s.get(ctx, q.GetVolumeId(), &v1alpha1.Volume{}); err != nil {
+	var v v1alpha1.Volume
+	if err := s.get(ctx, q.GetVolumeId(), &v); err != nil {
 		return nil, err
 	}
-	if err := capability.Check(q.GetVolumeCapabilities()); err != nil {
+	if err := cmp.Or(capability.Check(q.GetVolumeCapabilities()), allows(v.Spec, q.GetVolumeCapabilities()...)); err != nil {
 		return &csi.ValidateVolumeCapabilitiesResponse{Message: err.Error()}, nil
 	}
 	if _, _, err := settings.Parse(q.GetParameters(), q.GetMutableParameters()); err != nil {

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -20,13 +22,14 @@ import (
 // CreateSnapshot makes a Snapshot, or finds the one it made before, and waits until the
 // volume's target has taken it.
 func (s *Server) CreateSnapshot(ctx context.Context, q *csi.CreateSnapshotRequest) (*csi.CreateSnapshotResponse, error) {
-	if err := checkSnapshot(q); err != nil {
+	r, err := parseSnapshot(q)
+	if err != nil {
 		return nil, err
 	}
-	if err := s.get(ctx, q.GetSourceVolumeId(), &v1alpha1.Volume{}); err != nil {
+	x, err := s.newSnapshot(ctx, r, q.GetSourceVolumeId())
+	if err != nil {
 		return nil, err
 	}
-	x := &v1alpha1.Snapshot{ObjectMeta: metav1.ObjectMeta{Name: objectName(q.GetName())}, Spec: v1alpha1.SnapshotSpec{Volume: q.GetSourceVolumeId()}}
 	if x.Name != q.GetName() {
 		x.Annotations = map[string]string{NameAnnotation: q.GetName()}
 	}
@@ -57,51 +60,93 @@ func (s *Server) createOrGet(ctx context.Context, x *v1alpha1.Snapshot) error {
 // kubernetesParameters is the prefix of parameters that Kubernetes' sidecars add.
 const kubernetesParameters = "csi.storage.k8s.io/"
 
-func checkSnapshot(q *csi.CreateSnapshotRequest) error {
+// snapshotRequest is a request for a snapshot or a group, checked.
+type snapshotRequest struct {
+	name   string // of the object
+	freeze bool
+}
+
+func parseSnapshot(q interface {
+	GetName() string
+	GetParameters() map[string]string
+}) (r snapshotRequest, err error) {
 	if n := len(q.GetName()); n == 0 || n > maxCSIName {
-		return invalid("a snapshot name must have 1 to %d bytes, this one has %d", maxCSIName, n)
+		return r, invalid("a snapshot name must have 1 to %d bytes, this one has %d", maxCSIName, n)
 	}
-	if q.GetSourceVolumeId() == "" {
-		return invalid("snapshot %s: a source volume is required", q.GetName())
-	}
-	for name := range q.GetParameters() {
-		if !strings.HasPrefix(name, kubernetesParameters) {
-			return invalid("snapshot %s: the VolumeSnapshotClass has the parameter %q, which is unknown; remove it: there are none", q.GetName(), name)
+	r = snapshotRequest{name: objectName(q.GetName()), freeze: true}
+	for name, value := range q.GetParameters() {
+		switch {
+		case strings.HasPrefix(name, kubernetesParameters):
+		case name == "deletionPolicy": // Kubernetes' tests of groups repeat this field of the class here
+		case name == "freeze":
+			if r.freeze, err = strconv.ParseBool(strings.ToLower(strings.TrimSpace(value))); err != nil {
+				return r, invalid(`snapshot %s: its class has freeze: %q; write "true" or "false"`, q.GetName(), value)
+			}
+		default:
+			return r, invalid(`snapshot %s: its class has the parameter %q, which is unknown; the only one is "freeze"`, q.GetName(), name)
 		}
 	}
-	return nil
+	return r, nil
+}
+
+// newSnapshot is the Snapshot to create for a volume.
+func (s *Server) newSnapshot(ctx context.Context, r snapshotRequest, volume string) (*v1alpha1.Snapshot, error) {
+	if volume == "" {
+		return nil, invalid("snapshot %s: a source volume is required", r.name)
+	}
+	var v v1alpha1.Volume
+	if err := s.get(ctx, volume, &v); err != nil {
+		return nil, err
+	}
+	x := &v1alpha1.Snapshot{ObjectMeta: metav1.ObjectMeta{Name: r.name, Labels: map[string]string{}}, Spec: v1alpha1.SnapshotSpec{Volume: volume}}
+	if a := v.Spec.Attachment; r.freeze && a != nil && !a.ReadOnly {
+		x.Labels[v1alpha1.LabelFreeze] = v1alpha1.NodeLabel(a.Node)
+	}
+	return x, nil
+}
+
+// refusal is the final error for a snapshot that its volume cannot have; nil for all others.
+func refusal(x *v1alpha1.Snapshot) error {
+	c := meta.FindStatusCondition(x.Status.Conditions, v1alpha1.ConditionReady)
+	if c == nil || c.Reason != v1alpha1.ReasonNoRoom && c.Reason != v1alpha1.ReasonTooManySnapshots {
+		return nil
+	}
+	return status.Errorf(codes.ResourceExhausted, "snapshot of volume %s refused: %s: %s", x.Spec.Volume, c.Reason, c.Message)
+}
+
+// notTaken says what a snapshot waits for.
+func notTaken(x *v1alpha1.Snapshot) error {
+	if c := meta.FindStatusCondition(x.Status.Conditions, v1alpha1.ConditionReady); c != nil {
+		return status.Errorf(codes.Unavailable, "snapshot %s of volume %s is not taken yet: %s: %s", x.Name, x.Spec.Volume, c.Reason, c.Message)
+	}
+	return status.Errorf(codes.Unavailable, "the target of volume %s has not taken snapshot %s yet; see kubectl cask explain %[1]s", x.Spec.Volume, x.Name)
+}
+
+func (s *Server) deleteSnapshot(ctx context.Context, x *v1alpha1.Snapshot) error {
+	return fromAPI(client.IgnoreNotFound(s.opt.Client.Delete(ctx, x, client.Preconditions{UID: &x.UID})), "delete snapshot "+x.Name)
 }
 
 // taken waits until a snapshot is taken. One that is refused is deleted again: after a final
 // error, Kubernetes forgets it.
 func (s *Server) taken(ctx context.Context, x *v1alpha1.Snapshot) error {
-	var ready *metav1.Condition
-	refused := false
 	err := s.until(ctx, s.opt.PublishTimeout, func(ctx context.Context) (bool, error) {
 		if err := s.opt.Client.Get(ctx, client.ObjectKeyFromObject(x), x); err != nil {
 			return false, fromAPI(err, "get snapshot "+x.Name)
 		}
-		ready = meta.FindStatusCondition(x.Status.Conditions, v1alpha1.ConditionReady)
-		refused = ready != nil && (ready.Reason == v1alpha1.ReasonNoRoom || ready.Reason == v1alpha1.ReasonTooManySnapshots)
-		return x.Taken() || refused, nil
+		return x.Taken() || refusal(x) != nil, nil
 	})
 	switch {
-	case refused:
-		if err := s.opt.Client.Delete(ctx, x, client.Preconditions{UID: &x.UID}); client.IgnoreNotFound(err) != nil {
-			return fromAPI(err, "delete snapshot "+x.Name)
-		}
-		return status.Errorf(codes.ResourceExhausted, "snapshot of volume %s refused: %s: %s", x.Spec.Volume, ready.Reason, ready.Message)
-	case !errors.Is(err, errNotYet):
-		return err
-	case ready == nil:
-		return status.Errorf(codes.Unavailable, "no target of volume %s has taken snapshot %s yet; see kubectl get volumes.cask.storage %s", x.Spec.Volume, x.Name, x.Spec.Volume)
+	case refusal(x) != nil:
+		return cmp.Or(s.deleteSnapshot(ctx, x), refusal(x))
+	case errors.Is(err, errNotYet):
+		return notTaken(x)
 	}
-	return status.Errorf(codes.Unavailable, "snapshot %s of volume %s is not taken yet: %s: %s", x.Name, x.Spec.Volume, ready.Reason, ready.Message)
+	return err
 }
 
 // shown is a snapshot that was taken.
 func shown(x *v1alpha1.Snapshot) *csi.Snapshot {
-	out := &csi.Snapshot{SnapshotId: x.Handle(), SourceVolumeId: x.Spec.Volume, ReadyToUse: true}
+	out := &csi.Snapshot{SnapshotId: x.Handle(), SourceVolumeId: x.Spec.Volume, ReadyToUse: true, GroupSnapshotId: x.Labels[v1alpha1.LabelGroup]}
 	if x.Status.Size != nil {
 		out.SizeBytes = x.Status.Size.Value()
 	}
@@ -123,8 +168,11 @@ func (s *Server) DeleteSnapshot(ctx context.Context, q *csi.DeleteSnapshotReques
 	if err != nil {
 		return nil, err
 	}
-	if err := s.opt.Client.Delete(ctx, x, client.Preconditions{UID: &x.UID}); client.IgnoreNotFound(err) != nil {
-		return nil, fromAPI(err, "delete snapshot "+x.Name)
+	if x.Spec.Group != nil {
+		return nil, invalid("snapshot %s is part of group %s; delete the group", q.GetSnapshotId(), x.Labels[v1alpha1.LabelGroup])
+	}
+	if err := s.deleteSnapshot(ctx, x); err != nil {
+		return nil, err
 	}
 	return &csi.DeleteSnapshotResponse{}, nil
 }

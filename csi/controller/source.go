@@ -6,7 +6,6 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -52,11 +51,11 @@ func (s *Server) source(ctx context.Context, q *csi.CreateVolumeRequest, w *want
 // cloned returns the snapshot for a clone of a volume. It is deleted when the clone has copied
 // everything.
 func (s *Server) cloned(ctx context.Context, volume, clone string) (*v1alpha1.Snapshot, error) {
-	if err := s.get(ctx, volume, &v1alpha1.Volume{}); err != nil {
+	x, err := s.newSnapshot(ctx, snapshotRequest{name: clonePrefix + clone, freeze: true}, volume)
+	if err != nil {
 		return nil, err
 	}
-	x := &v1alpha1.Snapshot{Spec: v1alpha1.SnapshotSpec{Volume: volume},
-		ObjectMeta: metav1.ObjectMeta{Name: clonePrefix + clone, Annotations: map[string]string{v1alpha1.AnnotationTemporary: clone}}}
+	x.Annotations = map[string]string{v1alpha1.AnnotationTemporary: clone}
 	if err := s.createOrGet(ctx, x); err != nil {
 		return nil, err
 	}

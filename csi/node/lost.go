@@ -24,7 +24,8 @@ const lostInterval = 3 * time.Second
 // Start trims volumes, and ends attachments, until ctx is done.
 func (s *Server) Start(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { s.trims(ctx) }) // ends with ctx
+	wg.Go(func() { s.trims(ctx) })       // ends with ctx
+	wg.Go(func() { s.thawAllLeft(ctx) }) // ends with ctx
 	s.giveUpAllLost(ctx)
 	wg.Wait()
 	return nil

@@ -8,7 +8,7 @@
 //
 // # State
 //
-// Server keeps none, but for the names of volumes with nodiscard: what is attached the agent knows, what is mounted the
+// Server keeps none, but for the names of volumes that are frozen or have nodiscard: what is attached the agent knows, what is mounted the
 // mount table says. So a restart of this process disturbs nothing, and every
 // call finds out where an earlier one, or a crash, left off. A staging mount
 // whose device is not the volume's present attachment is stale, and replaced:
@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,6 +72,9 @@ type Options struct {
 	// Untrimmed is a directory for the names of volumes that are mounted with
 	// nodiscard, which no mount table shows. When empty, they are trimmed too.
 	Untrimmed string
+	// Frozen is a directory for the names of volumes that are frozen, so that the next
+	// process can thaw them.
+	Frozen string
 	// Mounts and Grower are this host's when nil.
 	Mounts Mounts
 	Grower Grower
@@ -85,8 +89,9 @@ type Server struct {
 	csi.UnimplementedNodeServer
 	opt       Options
 	mounts    Mounts
-	untrimmed untrimmed
-	trimming  keylock.Set // held for a volume while a piece of it is trimmed, or it is unmounted
+	untrimmed marks // mounted with nodiscard
+	frozen    marks
+	busy      keylock.Set // held for a volume while a piece of it is trimmed, or it is frozen or unmounted
 }
 
 // Mounts is package mount, or a stand-in for it.
@@ -130,7 +135,7 @@ func New(o Options) *Server {
 	if o.Grower == nil {
 		o.Grower = hostGrower{}
 	}
-	return &Server{opt: o, mounts: o.Mounts, untrimmed: untrimmed{o.Untrimmed}}
+	return &Server{opt: o, mounts: o.Mounts, untrimmed: marks{o.Untrimmed}, frozen: marks{o.Frozen}}
 }
 
 // NodeGetCapabilities tells what is here.
@@ -264,13 +269,14 @@ func describe(node string, i agent.Info) string {
 }
 
 func (s *Server) mount(q *csi.NodeStageVolumeRequest, way publishcontext.Context, info agent.Info) error {
-	if err := s.untrimmed.note(q.GetVolumeId(), q.GetVolumeCapability().GetMount().GetMountFlags()); err != nil {
+	options := strings.Split(strings.Join(q.GetVolumeCapability().GetMount().GetMountFlags(), ","), ",")
+	if err := s.untrimmed.note(q.GetVolumeId(), slices.Contains(options, "nodiscard")); err != nil {
 		s.opt.Log.Warn("the volume is trimmed although its mount options have nodiscard", "volume", q.GetVolumeId(), "err", err)
 	}
 	err := s.mounts.FormatAndMount(mount.Request{
 		Source: info.Device, Target: q.GetStagingTargetPath(), FSType: capability.FileSystem(q.GetVolumeCapability()),
 		Options: q.GetVolumeCapability().GetMount().GetMountFlags(), ReadOnly: info.Spec.ReadOnly,
-		Volume: strings.TrimSpace(q.GetVolumeId() + " " + way.UID), Unused: way.Unused, Copy: way.Copy,
+		Volume: strings.TrimSpace(q.GetVolumeId() + " " + way.UID), Unused: way.Unused, Copy: way.Copy, SkipJournal: capability.Shared(q.GetVolumeCapability()),
 	})
 	return mountError(q.GetVolumeId(), err)
 }
@@ -312,7 +318,7 @@ func (s *Server) NodeUnstageVolume(ctx context.Context, q *csi.NodeUnstageVolume
 	if err := s.opt.Attacher.Detach(ctx, agent.DetachRequest{Volume: q.GetVolumeId()}); err != nil {
 		return nil, fromAgent(err, q.GetVolumeId())
 	}
-	if err := s.untrimmed.note(q.GetVolumeId(), nil); err != nil {
+	if err := s.untrimmed.note(q.GetVolumeId(), false); err != nil {
 		s.opt.Log.Warn("cannot forget that the volume was mounted with nodiscard; its next mount tries again", "volume", q.GetVolumeId(), "err", err)
 	}
 	return &csi.NodeUnstageVolumeResponse{}, nil

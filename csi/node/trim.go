@@ -121,7 +121,7 @@ type trimmed struct {
 func (s *Server) trimOne(ctx context.Context, volume string, p mount.Piece) (next uint64, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, trimWait, errTrimWaits)
 	defer cancel()
-	unlock, err := s.trimming.Lock(ctx, volume)
+	unlock, err := s.busy.Lock(ctx, volume)
 	if err != nil {
 		return 0, context.Cause(ctx)
 	}

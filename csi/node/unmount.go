@@ -28,9 +28,10 @@ func (s *Server) unmount(ctx context.Context, u unmounting) error {
 	}
 	done := make(chan error, 1)
 	go func() { // waited for below
-		unlock, err := s.trimming.Lock(ctx, u.volume) // for the piece under way
+		unlock, err := s.busy.Lock(ctx, u.volume)
 		if err == nil {
 			defer unlock()
+			s.thawLeft(ctx, u.volume)
 			err = s.mounts.Remove(u.path)
 		}
 		done <- err

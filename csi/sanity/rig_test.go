@@ -325,23 +325,24 @@ func newDriver(t testing.TB, attacher node.Attacher, mounts node.Mounts) *driver
 		attacher = agent.NewClient(filepath.Join(d.run, "agent.sock"))
 	}
 	log := logTo(t)
-	d.ctl = controller.Locked(controller.New(controller.Options{
+	ctl := controller.New(controller.Options{
 		Client: d.cluster, PlacementTimeout: 300 * time.Millisecond, PublishTimeout: time.Second, DeleteTimeout: time.Second,
 		PollInterval: 10 * time.Millisecond, Log: log,
-	}))
+	})
+	d.ctl = controller.Locked(ctl)
 	grower, _ := mounts.(node.Grower) // a stand-in is both
 	d.options = node.Options{
 		Grower: grower,
 		Node:   nodeName, MaxVolumes: 128, Attacher: attacher, Mounts: mounts, Owner: ownership.Reader{Client: d.cluster}.Owner, Log: log,
 		OpenKeys:  nodekeys.Store{Client: d.cluster, Namespace: v1alpha1.Namespace}.Open,
-		Untrimmed: filepath.Join(dir, "untrimmed"),
+		Untrimmed: filepath.Join(dir, "untrimmed"), Frozen: filepath.Join(dir, "frozen"),
 	}
 	server := node.New(d.options)
 	start(t, server)
 	d.node = node.Locked(server)
 	start(t, &grpcserver.Server{Socket: d.socket, Log: log, Register: func(s *grpc.Server) {
 		csispec.RegisterIdentityServer(s, &identity.Server{Name: identity.DriverName, Version: "test"})
-		csispec.RegisterControllerServer(s, d.ctl)
+		ctl.Register(s)
 		csispec.RegisterNodeServer(s, d.node)
 	}})
 	waitFor(t, d.socket)

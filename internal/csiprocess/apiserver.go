@@ -23,7 +23,7 @@ const (
 
 // apiServer is a connection to Kubernetes.
 type apiServer struct {
-	client.Client
+	client.WithWatch
 	config *rest.Config
 }
 
@@ -40,7 +40,7 @@ func connect(kubeconfig string) (*apiServer, error) {
 			return nil, fmt.Errorf("create the scheme: %w", err)
 		}
 	}
-	c, err := client.New(cfg, client.Options{Scheme: scheme})
+	c, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme})
 	if err != nil {
 		return nil, fmt.Errorf("create the API client: %w", err)
 	}

@@ -55,9 +55,9 @@ func (c Controller) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	service := controller.Locked(controller.New(controller.Options{
-		Client: api.Client, PlacementTimeout: c.PlacementTimeout, PublishTimeout: c.PublishTimeout, DeleteTimeout: c.DeleteTimeout,
+	service := controller.New(controller.Options{
+		Client: api, PlacementTimeout: c.PlacementTimeout, PublishTimeout: c.PublishTimeout, DeleteTimeout: c.DeleteTimeout,
 		Namespace: c.Namespace, Log: c.Log,
-	}))
-	return runnable.Run(ctx, c.probes("csi-controller"), c.server(func(s *grpc.Server) { csispec.RegisterControllerServer(s, service) }))
+	})
+	return runnable.Run(ctx, c.probes("csi-controller"), c.server(func(s *grpc.Server) { service.Register(s) }))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/cask-storage/cask/csi/ownership"
 	"github.com/cask-storage/cask/csi/registration"
 	"github.com/cask-storage/cask/csi/runnable"
+	"github.com/cask-storage/cask/internal/freezer"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
@@ -52,9 +53,11 @@ func (n Node) Run(ctx context.Context) error {
 		return err
 	}
 	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: agent.NewClient(n.AttachSocket), Log: n.Log,
-		TrimEvery: n.TrimInterval, Untrimmed: filepath.Join(n.KubeletDir, "plugins", n.Name, "untrimmed")}
+		TrimEvery: n.TrimInterval, Untrimmed: filepath.Join(n.KubeletDir, "plugins", n.Name, "untrimmed"),
+		Frozen: filepath.Join(n.KubeletDir, "plugins", n.Name, "frozen")}
 	parts := []runnable.Runnable{n.probes("csi-node")}
-	if api, err := connect(n.Kubeconfig); err != nil {
+	api, err := connect(n.Kubeconfig)
+	if err != nil {
 		n.Log.Warn("no API server: unmounting a volume that was given to another node will hang, keys come only through StorageClasses, and no events are written", "err", err)
 	} else {
 		o.Owner = ownership.Reader{Client: api}.Owner
@@ -62,6 +65,9 @@ func (n Node) Run(ctx context.Context) error {
 		parts = append(parts, n.recorder(api, &o)...)
 	}
 	server := node.New(o)
+	if api != nil {
+		parts = append(parts, freezer.Freezer{Client: api, Node: n.Node, WhileFrozen: server.WhileFrozen, Log: n.Log})
+	}
 	service := node.Locked(server)
 	parts = append(parts, server, n.server(func(s *grpc.Server) { csispec.RegisterNodeServer(s, service) }),
 		&registration.Registrar{Socket: n.Registration, Driver: n.Name, Endpoint: n.Endpoint, Log: n.Log})

@@ -45,6 +45,9 @@ var parameters = []parameter{
 	{"encryption", false, func(s *spec, v string) error {
 		return oneOf(&s.Encryption, v, v1alpha1.EncryptionNone, v1alpha1.EncryptionTLS)
 	}},
+	{"clone", false, func(s *spec, v string) error {
+		return oneOf(&s.Clone, v, v1alpha1.CloneBackground, v1alpha1.CloneLinked)
+	}},
 	{"pool", false, func(s *spec, v string) error { return objectName(&s.Pool, v, "StoragePool") }},
 	{"poolSelector", false, func(s *spec, v string) error { return optional(&s.PoolSelector, v, selector) }},
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/replication/peer"
+	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
@@ -85,13 +86,44 @@ func (r *Reader) read(ctx context.Context, p []byte, off uint64) error {
 			return err
 		}
 	}
-	dialing, cancel := context.WithTimeout(ctx, connect)
-	defer cancel()
-	c, err := r.o.Keys.ForSource().Dial(dialing, r.o.Address, peer.Identity{Volume: r.o.Volume, Replica: role})
+	c, err := r.dial(ctx)
 	if err != nil {
 		return err
 	}
 	return r.ask(ctx, c, p, off)
+}
+
+func (r *Reader) dial(ctx context.Context) (*peer.Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, connect)
+	defer cancel()
+	return r.o.Keys.ForSource().Dial(dialing, r.o.Address, peer.Identity{Volume: r.o.Volume, Replica: role})
+}
+
+// Changed is a volume.Lister. It tries once, for as long as ctx allows.
+func (r *Reader) Changed(ctx context.Context, in store.Span, from uint64) (volume.Page, error) {
+	c, err := r.dial(ctx)
+	if err != nil {
+		return volume.Page{}, err
+	}
+	defer c.Close()
+	m, err := exchange(ctx, c, replication.Message{Type: replication.Changed, Base: in.Since, Seq: in.Snapshot, Extent: block.Extent{Off: from}})
+	if err == nil && m.Type != replication.Extents {
+		err = r.refused(m)
+	}
+	return volume.Page{Extents: m.Extents, Next: m.Extent.Off}, err
+}
+
+// exchange sends a request and returns its answer. After an error c is closed.
+func exchange(ctx context.Context, c *peer.Conn, q replication.Message) (m replication.Message, err error) {
+	stop := context.AfterFunc(ctx, func() { c.Close() })
+	if err = c.Send([]replication.Message{q}); err == nil {
+		m, err = c.Receive()
+	}
+	if !stop() || err != nil {
+		c.Close()
+		return m, errors.Join(err, ctx.Err())
+	}
+	return m, nil
 }
 
 func (r *Reader) take() *peer.Conn {
@@ -110,16 +142,11 @@ var errRefused = errors.New("snapshot not read")
 
 // ask sends a request, and keeps the connection when it is answered.
 func (r *Reader) ask(ctx context.Context, c *peer.Conn, p []byte, off uint64) error {
-	stop := context.AfterFunc(ctx, func() { c.Close() })
-	err := errors.Join(c.SetDeadline(time.Now().Add(patient)),
-		c.Send([]replication.Message{{Type: replication.Read, Base: r.o.Seq, Extent: block.Extent{Off: off, Len: uint64(len(p))}}}))
-	var m replication.Message
-	if err == nil {
-		m, err = c.Receive()
-	}
-	if !stop() || err != nil {
-		c.Close()
-		return errors.Join(err, ctx.Err())
+	ctx, cancel := context.WithTimeout(ctx, patient)
+	defer cancel()
+	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Base: r.o.Seq, Extent: block.Extent{Off: off, Len: uint64(len(p))}})
+	if err != nil {
+		return err
 	}
 	r.mu.Lock()
 	r.idle = append(r.idle, c)
@@ -137,9 +164,15 @@ func (r *Reader) put(m replication.Message, p []byte) error {
 		copy(p, m.Bufs[0])
 		m.Own.Free()
 		return nil
-	case m.Code == replication.ErrNoSnapshot:
+	}
+	return r.refused(m)
+}
+
+func (r *Reader) refused(m replication.Message) error {
+	switch m.Code {
+	case replication.ErrNoSnapshot:
 		return fmt.Errorf("%w: operation %d of volume %s: %w", errRefused, r.o.Seq, r.o.Volume, volume.ErrNoSnapshot)
-	case m.Code == replication.ErrMedium:
+	case replication.ErrMedium:
 		return fmt.Errorf("%w: %s: %w", errRefused, m.Text, block.ErrMedium)
 	}
 	return fmt.Errorf("%w: %v", errRefused, &m)

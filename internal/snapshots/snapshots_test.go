@@ -120,3 +120,17 @@ func TestKeys(t *testing.T) {
 		cancel()
 	}
 }
+
+// TestManyCopies: copies that use all their connections leave some for the next one.
+func TestManyCopies(t *testing.T) {
+	key := peer.NewKey()
+	addr, stop := (&source{content: make([]byte, 512)}).serve(t, folder(t, peer.KeyFile, key), "127.0.0.1:0")
+	defer stop()
+	keys, err := peer.SnapshotsOf([]byte(key))
+	for n := 0; n < 10*atOnce && err == nil; n++ {
+		err = reader(t, addr, keys, 7).read(t.Context(), make([]byte, 512), 0)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -2,7 +2,6 @@ package targetprocess
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -60,7 +59,7 @@ func (c *copied) Size() uint64 {
 func (c *copied) Device(session history.Epoch) block.Device {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = origin.New(c.ctx, origin.Config{Device: c.Target.Device(session), Source: c.source, Size: c.from.Size})
+	c.now = origin.New(c.ctx, origin.Config{Device: c.Target.Device(session), Source: c.source, Size: c.from.Size, ReadOnly: c.from.ReadOnly})
 	return c.now
 }
 
@@ -73,27 +72,6 @@ func (c *copied) left() (bytes uint64, known bool) {
 		return 0, false
 	}
 	return d.Left()
-}
-
-// TakeSnapshot implements target.Snapshotter. A snapshot must not depend on another one, so
-// everything is copied first.
-func (c *copied) TakeSnapshot(ctx context.Context, name string) (target.Snapshot, error) {
-	for left, known := c.left(); !known || left > 0; left, known = c.left() {
-		c.begin()
-		select {
-		case <-ctx.Done():
-			return target.Snapshot{}, fmt.Errorf("the volume is a copy, and must be complete before its first snapshot; %d MiB are left: %w", left>>20, ctx.Err())
-		case <-time.After(copyPoll):
-		}
-	}
-	s, err := c.Target.TakeSnapshot(ctx, name)
-	s.Size -= min(s.Size, c.from.Head())
-	return s, err
-}
-
-// ReadSnapshot reads what hosts saw.
-func (c *copied) ReadSnapshot(ctx context.Context, seq history.Seq, p []byte, off uint64) error {
-	return c.Target.ReadSnapshot(ctx, seq, p, c.from.Head()+off)
 }
 
 // begin has copying begin now.
@@ -114,17 +92,17 @@ type Copying interface {
 
 // run copies everything, from the time on that the settings name, and records the progress.
 func (c *copied) run(ctx context.Context, p process) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	reporting, stop := context.WithCancel(ctx)
+	defer stop()
+	wg.Go(func() { c.report(reporting, p) }) // ends with reporting
 	select {
 	case <-ctx.Done():
 		return
 	case <-c.hurry:
 	case <-time.After(time.Until(c.from.From)):
 	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	reporting, stop := context.WithCancel(ctx)
-	defer stop()
-	wg.Go(func() { c.report(reporting, p) }) // ends with reporting
 	for {
 		c.mu.Lock()
 		d := c.now
@@ -158,16 +136,20 @@ func (c *copied) run(ctx context.Context, p process) {
 
 // report records the progress until ctx ends.
 func (c *copied) report(ctx context.Context, p process) {
-	for {
+	for recorded := uint64(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(copyProgress):
 		}
-		if left, known := c.left(); known && left > 0 {
-			if err := p.Cluster.Copied(ctx, left); err != nil && ctx.Err() == nil {
-				p.Log.Warn("cannot record how much is copied", "err", err)
-			}
+		left, known := c.left()
+		if !known || left == 0 || left == recorded {
+			continue
+		}
+		if err := p.Cluster.Copied(ctx, left); err == nil {
+			recorded = left
+		} else if ctx.Err() == nil {
+			p.Log.Warn("cannot record how much is copied", "err", err)
 		}
 	}
 }

@@ -3,7 +3,9 @@ package targetprocess
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/cask-storage/cask/internal/frontend"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/blocktest"
+	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/target"
 )
 
@@ -131,7 +134,15 @@ func TestCopy(t *testing.T) {
 	c := second.serve(t)
 	defer c.stop()
 	holds(t, c.content.Device(0), want)
-	if s, err := c.content.TakeSnapshot(t.Context(), "two"); err != nil || s.Size != taken.Size {
+	s, err := c.content.TakeSnapshot(t.Context(), "two")
+	if err != nil || s.Size != taken.Size {
 		t.Errorf("a snapshot of the copy: %+v, %v", s, err)
+	}
+	if p, err := c.content.Changed(t.Context(), store.Span{Snapshot: s.Seq}, 0); err != nil || !slices.Equal(p.Extents, block.Set{{Len: testSize}}) {
+		t.Errorf("its blocks: %v, %v", p, err)
+	}
+	c.content.(*copied).from.ReadOnly = true
+	if err := blocktest.Write(c.content.Device(0), 0, want[:512]); !errors.Is(err, block.ErrReadOnly) {
+		t.Errorf("a write to a read-only copy: %v", err)
 	}
 }

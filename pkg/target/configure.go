@@ -28,11 +28,12 @@ type Settings struct {
 
 // Source is a snapshot of another volume.
 type Source struct {
-	Volume  string
-	Address string // of the server of its snapshots, host:port
-	Seq     history.Seq
-	Size    uint64    // bytes
-	From    time.Time // when copying begins
+	Volume   string
+	Address  string // of the server of its snapshots, host:port
+	Seq      history.Seq
+	Size     uint64    // bytes
+	From     time.Time // when copying begins
+	ReadOnly bool      // hosts cannot change the copy
 }
 
 // Head returns the bytes at the beginning of the volume that hosts do not see.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/cask-storage/cask/pkg/quorum"
+	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
@@ -55,8 +56,18 @@ type Reporter interface {
 
 // Snapshotter takes and drops snapshots by name. A Target is one.
 type Snapshotter interface {
+	Past
+	PrepareSnapshot(ctx context.Context) error
+	TakeTogether(ctx context.Context, name string, others func(context.Context) error) (Snapshot, error)
 	TakeSnapshot(ctx context.Context, name string) (Snapshot, error)
 	DropSnapshot(ctx context.Context, name string) error
+}
+
+// Past works with the snapshots that a volume has. A Target is one.
+type Past interface {
+	Snapshots(ctx context.Context) ([]Snapshot, error)
+	Changed(ctx context.Context, in store.Span, from uint64) (volume.Page, error)
+	RollBack(ctx context.Context, to store.SnapshotInfo) error
 }
 
 // Access decides which hosts may connect.

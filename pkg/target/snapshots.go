@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
@@ -25,10 +26,44 @@ var ErrTooManySnapshots = fmt.Errorf("the volume has %d snapshots, which is the 
 // It is stable when TakeSnapshot returns. The error is of class block.ErrNoSpace when a
 // replica has no room to keep the content.
 func (t *Target) TakeSnapshot(ctx context.Context, name string) (Snapshot, error) {
+	return t.snapshot(ctx, volume.Request{Op: volume.OpSnapshot, Name: name})
+}
+
+// PrepareSnapshot has the replicas make room, so that a snapshot right after it is quick. Its
+// errors are those of TakeSnapshot.
+func (t *Target) PrepareSnapshot(ctx context.Context) error {
+	all, err := t.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	if len(all) >= store.MaxSnapshots {
+		return ErrTooManySnapshots
+	}
+	_, err = t.do(ctx, volume.Request{Op: volume.OpPrepare})
+	return err
+}
+
+// TakeTogether takes a snapshot of a group, under a name that was never used. Writes wait
+// while others runs. It returns when the writes of all other volumes of the group wait too.
+func (t *Target) TakeTogether(ctx context.Context, name string, others func(context.Context) error) (Snapshot, error) {
+	if _, err := t.do(ctx, volume.Request{Op: volume.OpHold, Name: name}); err != nil {
+		return Snapshot{}, err
+	}
+	holding, cancel := context.WithTimeout(ctx, time.Duration(volume.HoldTime))
+	defer cancel()
+	if err := others(holding); err != nil {
+		_, _ = t.do(holding, volume.Request{Op: volume.OpRelease, Name: name}) // or the hold ends by itself
+		return Snapshot{}, err
+	}
+	return t.snapshot(ctx, volume.Request{Op: volume.OpSnapshot, Name: name, Held: true})
+}
+
+func (t *Target) snapshot(ctx context.Context, r volume.Request) (Snapshot, error) {
+	name := r.Name
 	if err := store.CheckName(name); err != nil {
 		return Snapshot{}, err
 	}
-	if _, err := t.do(ctx, volume.Request{Op: volume.OpSnapshot, Name: name}); err != nil {
+	if _, err := t.do(ctx, r); err != nil {
 		return Snapshot{}, fmt.Errorf("take snapshot %s: %w", name, err)
 	}
 	all, err := t.Snapshots(ctx)
@@ -130,4 +165,14 @@ func (t *Target) ReadSnapshot(ctx context.Context, seq history.Seq, p []byte, of
 	scatter([][]byte{p}, r.Bufs)
 	r.Own.Free()
 	return nil
+}
+
+// Changed lists the records that changed in a span, from byte from on. With Since 0 these are
+// all that were ever written; with Snapshot 0 the span ends now. It may list more, never less.
+func (t *Target) Changed(ctx context.Context, in store.Span, from uint64) (volume.Page, error) {
+	r, err := t.do(ctx, volume.Request{Op: volume.OpChanged, Since: in.Since, Base: in.Snapshot, Extent: block.Extent{Off: from}})
+	if err != nil {
+		return volume.Page{}, err
+	}
+	return r.Changed, nil
 }

@@ -2,8 +2,10 @@ package target
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,5 +101,63 @@ func TestSnapshotLimit(t *testing.T) {
 	}
 	if _, err := tg.TakeSnapshot(t.Context(), "more"); !errors.Is(err, ErrTooManySnapshots) {
 		t.Errorf("snapshot %d: %v", store.MaxSnapshots+1, err)
+	}
+}
+
+// TestTogether: a write waits while the others of a group are asked, and is not in the snapshot.
+// When they take too long, the write goes on and there is no snapshot.
+func TestTogether(t *testing.T) {
+	tg, _ := newSetup(t, 3).target(t, "a")
+	serving(t, tg, 3)
+	write := func(context.Context) error { return blocktest.Write(tg.Device(0), 0, bytes.Repeat([]byte{1}, 4096)) }
+	written := make(chan error, 1)
+	taken, err := tg.TakeTogether(t.Context(), "quick", func(ctx context.Context) error {
+		go func() { written <- write(ctx) }()
+		time.Sleep(20 * time.Millisecond)
+		return nil
+	})
+	got := make([]byte, 4096)
+	if err := errors.Join(err, <-written, tg.ReadSnapshot(t.Context(), taken.Seq, got, 0)); err != nil || got[0] != 0 {
+		t.Fatalf("the snapshot has %d: %v", got[0], err)
+	}
+	if _, err := tg.TakeTogether(t.Context(), "slow", write); !errors.Is(err, volume.ErrNotHeld) {
+		t.Errorf("after the end of the hold: %v", err)
+	}
+	if all, err := tg.Snapshots(t.Context()); err != nil || len(all) != 1 {
+		t.Errorf("there are %v: %v", all, err)
+	}
+}
+
+// TestPast: what changed is known also since a dropped snapshot, and a rollback goes back and
+// forth between snapshots.
+func TestPast(t *testing.T) {
+	const piece = 128 << 10
+	tg, _ := newSetup(t, 3).target(t, "a")
+	serving(t, tg, 3)
+	var taken []Snapshot
+	for n := range uint64(3) {
+		wrote := blocktest.Write(tg.Device(0), 2*n*piece, bytes.Repeat([]byte{7}, piece))
+		s, err := tg.TakeSnapshot(t.Context(), fmt.Sprint("s", n))
+		if taken = append(taken, s); errors.Join(wrote, err) != nil {
+			t.Fatal(wrote, err)
+		}
+	}
+	if err := tg.DropSnapshot(t.Context(), "s1"); err != nil {
+		t.Fatal(err)
+	}
+	page, err := tg.Changed(t.Context(), store.Span{Since: taken[1].Seq, Snapshot: taken[2].Seq}, 0)
+	if err != nil || page.Next != 0 || !slices.Equal(page.Extents, block.Set{{Off: 4 * piece, Len: piece}}) {
+		t.Errorf("changed: %v, %v", page, err)
+	}
+	if _, err := tg.Changed(t.Context(), store.Span{Snapshot: taken[1].Seq}, 0); !errors.Is(err, volume.ErrNoSnapshot) {
+		t.Errorf("up to a dropped snapshot: %v", err)
+	}
+	for _, to := range []Snapshot{taken[0], taken[2], taken[0]} {
+		got, want := make([]byte, 6*piece), make([]byte, 6*piece)
+		err := errors.Join(tg.RollBack(t.Context(), to.SnapshotInfo), tg.ReadSnapshot(t.Context(), to.Seq, want, 0),
+			blocktest.Do(tg.Device(0), &block.Request{Op: block.OpRead, Extent: block.Extent{Len: 6 * piece}, Bufs: [][]byte{got}}))
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("the content is not that of %s: %v", to.Name, err)
+		}
 	}
 }

@@ -111,6 +111,9 @@ func mountDevice(r Request) error {
 	if r.ReadOnly {
 		options = append(options, "ro")
 	}
+	if r.SkipJournal {
+		options = append(options, "norecovery") // ext4 and xfs have the same word
+	}
 	if err := mount.New("").Mount(r.Source, r.Target, r.FSType, options); err != nil {
 		return fmt.Errorf("mount %s at %s: %w", r.Source, r.Target, err)
 	}

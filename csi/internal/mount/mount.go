@@ -128,6 +128,8 @@ type Request struct {
 	// Copy says that the content began as that of another volume, which can be smaller,
 	// and mounted on the same node.
 	Copy bool
+	// SkipJournal is for a device that can never be written to, so that no journal can be replayed.
+	SkipJournal bool
 }
 
 // Grow makes the file system on the device r.Source, mounted at r.Target, as large

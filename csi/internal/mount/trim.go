@@ -48,18 +48,11 @@ var ErrNotMounted = errors.New("device is not mounted")
 // takes. ext4 leaves out groups in which nothing was freed since the last trim of the same
 // mount; xfs passes everything on again.
 func Trim(p Piece) (next uint64, err error) {
-	dir, err := openApart(p.Path)
+	dir, err := openRoot(p.Path, p.Device)
 	if err != nil {
 		return 0, err
 	}
 	defer dir.Close()
-	var st unix.Stat_t
-	if err := unix.Fstat(int(dir.Fd()), &st); err != nil {
-		return 0, fmt.Errorf("stat %s: %w", p.Path, err)
-	}
-	if (Device{unix.Major(st.Dev), unix.Minor(st.Dev)}) != p.Device {
-		return 0, fmt.Errorf("trim %s: %w", p.Path, ErrNotMounted)
-	}
 	length, err := pieceOf(dir)
 	if err != nil {
 		return 0, fmt.Errorf("geometry of the file system at %s: %w", p.Path, err)
@@ -92,12 +85,28 @@ func pieceOf(dir *os.File) (uint64, error) {
 	return uint64(g.blockSize) * uint64(g.groupBlocks), nil
 }
 
+// openRoot opens the file system at path, if it is that of the device.
+func openRoot(path string, d Device) (*os.File, error) {
+	dir, err := openApart(path)
+	if err != nil {
+		return nil, err
+	}
+	var st unix.Stat_t
+	if err = unix.Fstat(int(dir.Fd()), &st); err == nil && (Device{unix.Major(st.Dev), unix.Minor(st.Dev)}) != d {
+		err = ErrNotMounted
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), dir.Close())
+	}
+	return dir, nil
+}
+
 // openApart opens the root of the file system at path by a mount of its own, so that the
 // one at path can be unmounted meanwhile.
 func openApart(path string) (*os.File, error) {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if errors.Is(err, unix.ENOENT) {
-		return nil, fmt.Errorf("trim %s: %w", path, ErrNotMounted)
+		return nil, fmt.Errorf("open %s: %w", path, ErrNotMounted)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the mount at %s: %w", path, err)

@@ -18,9 +18,10 @@ type Source interface {
 
 // Config is what a Device needs.
 type Config struct {
-	Device block.Device // at least Head(Size) bytes larger than what hosts see
-	Source Source
-	Size   uint64 // of the source, bytes
+	Device   block.Device // at least Head(Size) bytes larger than what hosts see
+	Source   Source
+	Size     uint64 // of the source, bytes
+	ReadOnly bool   // hosts cannot change the content
 }
 
 // Device is a copy.
@@ -137,6 +138,10 @@ func (d *Device) Close() error {
 func (d *Device) Submit(r *block.Request) {
 	if err := d.Geometry().Check(r); err != nil {
 		r.Done(r, err)
+		return
+	}
+	if d.cfg.ReadOnly && r.Op != block.OpRead && r.Op != block.OpFlush {
+		r.Done(r, block.ErrReadOnly)
 		return
 	}
 	if r.Op == block.OpFlush || d.whole.Load() {

@@ -9,9 +9,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/accounts"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
+	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
 	"github.com/cask-storage/cask/controllers/nodefailure"
@@ -46,6 +50,12 @@ type Options struct {
 // Scheme knows every kind the operator reads or writes.
 func Scheme() *runtime.Scheme { return scheme.New() }
 
+// Cache says what the manager watches: the operator's own namespace, and the policies of all.
+func Cache(namespace string) cache.Options {
+	return cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}},
+		ByObject: map[client.Object]cache.ByObject{&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}}}}
+}
+
 // Setup registers every reconciler with the manager.
 func Setup(mgr ctrl.Manager, o Options) error {
 	//lint:ignore SA1019 the exported reconcilers take this kind of recorder
@@ -55,6 +65,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&volume.Reconciler{Client: c, API: api, Events: events, Settings: o.Settings},
 		&nodefailure.Reconciler{Client: c, API: api, Events: events, Grace: max(0, o.NodeFailureGrace), Namespace: o.Settings.Namespace},
 		&snapshot.Reconciler{Client: c, API: api},
+		&protection.Reconciler{Client: c, API: api, Events: events},
 		&accounts.Reconciler{Client: c},
 		storagepool.First{Directory: o.FirstPool},
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr/testr"
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -22,7 +23,6 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -36,7 +36,6 @@ import (
 	"github.com/cask-storage/cask/deploy/manifests"
 	"github.com/cask-storage/cask/pkg/target"
 	"github.com/cask-storage/cask/pkg/volume"
-	"github.com/go-logr/logr/testr"
 )
 
 // world is a real API server with Cask installed and its operator running, as
@@ -54,7 +53,7 @@ func newWorld(t *testing.T) *world {
 	log.SetLogger(testr.NewWithOptions(t, testr.Options{Verbosity: -1}))
 	mgr, err := ctrl.NewManager(as(cfg, "cask-operator"), manager.Options{
 		Scheme:                  controllers.Scheme(),
-		Cache:                   cache.Options{DefaultNamespaces: map[string]cache.Config{v1alpha1.Namespace: {}}},
+		Cache:                   controllers.Cache(v1alpha1.Namespace),
 		Metrics:                 server.Options{BindAddress: "0"},
 		LeaderElection:          true,
 		LeaderElectionID:        "cask-operator",

@@ -67,6 +67,10 @@ spec:
           operator: In
           values:
           - target
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: cask-csi-controller
+          app.kubernetes.io/name: cask
     ports:
     - port: 4501
       protocol: TCP

@@ -12,7 +12,290 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    controller-gen.kubebuilder.io/version: v0.19.0
+    controller-gen.kubebuilder.io/version: v0.21.0
+  name: protectionpolicies.cask.storage
+spec:
+  group: cask.storage
+  names:
+    kind: ProtectionPolicy
+    listKind: ProtectionPolicyList
+    plural: protectionpolicies
+    shortNames:
+    - cpp
+    singular: protectionpolicy
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.schedule
+      name: Schedule
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Protected")].status
+      name: Protected
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Protected")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: ProtectionPolicy takes snapshots of claims on a schedule. They
+          stay when it is deleted.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: Which claims get snapshots, when, and how many of them stay.
+            properties:
+              className:
+                default: cask
+                description: Name of the VolumeSnapshotClass, or with together of
+                  the VolumeGroupSnapshotClass.
+                maxLength: 253
+                type: string
+              keep:
+                description: Snapshots that stay. One stays if any rule keeps it,
+                  and the last good one always does.
+                minProperties: 1
+                properties:
+                  daily:
+                    description: Number of days of which the newest snapshot stays.
+                    format: int32
+                    maximum: 200
+                    minimum: 0
+                    type: integer
+                  hourly:
+                    description: Number of hours of which the newest snapshot stays.
+                    format: int32
+                    maximum: 200
+                    minimum: 0
+                    type: integer
+                  last:
+                    description: Number of newest snapshots.
+                    format: int32
+                    maximum: 200
+                    minimum: 0
+                    type: integer
+                  monthly:
+                    description: Number of months of which the newest snapshot stays.
+                    format: int32
+                    maximum: 200
+                    minimum: 0
+                    type: integer
+                  weekly:
+                    description: Number of weeks of which the newest snapshot stays.
+                    format: int32
+                    maximum: 200
+                    minimum: 0
+                    type: integer
+                type: object
+              paused:
+                description: Whether the policy takes and deletes nothing for now.
+                type: boolean
+              schedule:
+                description: 'When snapshots are taken, in the format of a CronJob:
+                  "0 * * * *" or "@daily".'
+                maxLength: 256
+                type: string
+              selector:
+                description: Label selector for the claims in the policy's namespace.
+                  An empty one selects all.
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements.
+                      The requirements are ANDed.
+                    items:
+                      description: |-
+                        A label selector requirement is a selector that contains values, a key, and an operator that
+                        relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies
+                            to.
+                          type: string
+                        operator:
+                          description: |-
+                            operator represents a key's relationship to a set of values.
+                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: |-
+                            values is an array of string values. If the operator is In or NotIn,
+                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                            the values array must be empty. This array is replaced during a strategic
+                            merge patch.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
+              timeZone:
+                description: Time zone of the schedule and of keep, such as Europe/Berlin.
+                  UTC when absent.
+                maxLength: 64
+                type: string
+              together:
+                description: Whether the snapshots of all claims are of one instant,
+                  as a VolumeGroupSnapshot.
+                type: boolean
+            required:
+            - keep
+            - schedule
+            - selector
+            type: object
+          status:
+            description: What the operator says about the policy.
+            properties:
+              claims:
+                description: The claims that the policy selects.
+                items:
+                  description: ProtectedClaim is the state of one claim that a policy
+                    selects.
+                  properties:
+                    lastGood:
+                      description: Name of its newest VolumeSnapshot or VolumeGroupSnapshot
+                        that is ready.
+                      type: string
+                    lastGoodAt:
+                      description: When that one was requested.
+                      format: date-time
+                      type: string
+                    late:
+                      description: Whether two scheduled times have passed without
+                        a good snapshot, or the schedule is invalid.
+                      type: boolean
+                    name:
+                      description: Name of the PersistentVolumeClaim.
+                      type: string
+                    next:
+                      description: When the next one is due.
+                      format: date-time
+                      type: string
+                    whyNot:
+                      description: What keeps the next snapshot from being taken.
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              conditions:
+                description: Conditions of the policy.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastEarlyDeletion:
+                description: When a snapshot was last deleted early, because a pool
+                  ran short of space.
+                format: date-time
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: 'a ProtectionPolicy''s name has at most 63 characters: it is a
+            label of its snapshots'
+          rule: size(self.metadata.name) <= 63
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.21.0
   name: snapshots.cask.storage
 spec:
   group: cask.storage
@@ -72,6 +355,25 @@ spec:
           spec:
             description: What the snapshot is of.
             properties:
+              group:
+                description: Snapshots of other volumes that are of the same instant.
+                properties:
+                  attempt:
+                    description: |-
+                      Identifier of this attempt to take the group. After an interruption all snapshots are
+                      deleted, and new ones have another identifier.
+                    maxLength: 63
+                    type: string
+                  members:
+                    description: Number of snapshots in the group.
+                    format: int32
+                    maximum: 32
+                    minimum: 1
+                    type: integer
+                required:
+                - attempt
+                - members
+                type: object
               volume:
                 description: Name of the Volume.
                 maxLength: 50
@@ -83,6 +385,10 @@ spec:
             required:
             - volume
             type: object
+            x-kubernetes-validations:
+            - message: the group of a snapshot cannot change
+              rule: has(self.group) == has(oldSelf.group) && (!has(self.group) ||
+                self.group == oldSelf.group)
           status:
             description: What the target and the operator say about the snapshot.
             properties:
@@ -146,11 +452,32 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              difference:
+                description: Answer to the annotation cask.storage/compare.
+                properties:
+                  bytes:
+                    description: Size of the records that changed between the two.
+                    format: int64
+                    type: integer
+                  since:
+                    description: Number of the earlier snapshot in the history of
+                      the volume.
+                    format: int64
+                    type: integer
+                required:
+                - bytes
+                - since
+                type: object
               epoch:
                 description: Epoch of the target that recorded the snapshot. With
                   seq it identifies the content.
                 format: int64
                 type: integer
+              frozen:
+                description: |-
+                  Whether the file system was frozen while the snapshot was taken. Written by its node,
+                  a moment after the snapshot is ready.
+                type: boolean
               released:
                 description: Whether the volume no longer has the snapshot. Set by
                   the target while releasing.
@@ -171,6 +498,11 @@ spec:
                 description: Size of the volume when the snapshot was taken.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              step:
+                description: |-
+                  Progress of a snapshot that the node or other volumes take part in: Prepared, Freezing,
+                  Quiet, Holding or Ended.
+                type: string
               takenAt:
                 description: When the snapshot was taken.
                 format: date-time
@@ -196,7 +528,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    controller-gen.kubebuilder.io/version: v0.19.0
+    controller-gen.kubebuilder.io/version: v0.21.0
   name: storagepools.cask.storage
 spec:
   group: cask.storage
@@ -601,7 +933,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    controller-gen.kubebuilder.io/version: v0.19.0
+    controller-gen.kubebuilder.io/version: v0.21.0
   name: volumes.cask.storage
 spec:
   group: cask.storage
@@ -760,6 +1092,14 @@ spec:
                   when unknown.
                 maxLength: 317
                 type: string
+              clone:
+                description: |-
+                  When a volume with a source copies it: background, as when absent, is after 10 minutes;
+                  linked is only when the source is deleted.
+                enum:
+                - background
+                - linked
+                type: string
               compression:
                 default: lz4
                 description: Compression algorithm for the data on the replicas.
@@ -883,6 +1223,43 @@ spec:
                   Node that the first consumer was scheduled to. A replica and the target are placed
                   there if possible.
                 type: string
+              readOnly:
+                description: |-
+                  Whether the volume shows its source and refuses writes. It is linked, and several nodes
+                  can use it.
+                type: boolean
+              readers:
+                description: The nodes that may use a readOnly volume now. Set by
+                  the CSI controller.
+                items:
+                  description: VolumeAttachment gives a volume to one node.
+                  properties:
+                    id:
+                      description: |-
+                        Identifier of this attachment, different for each one. A host that returns with an
+                        older one is rejected.
+                      maxLength: 64
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    node:
+                      description: Name of the node.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    readOnly:
+                      description: Whether the volume is attached for reading only.
+                      type: boolean
+                  required:
+                  - id
+                  - node
+                  type: object
+                maxItems: 24
+                type: array
+                x-kubernetes-list-map-keys:
+                - node
+                x-kubernetes-list-type: map
               recordSize:
                 default: 8Ki
                 description: |-
@@ -995,6 +1372,13 @@ spec:
               rule: has(self.source) == has(oldSelf.source) && (!has(self.source)
                 || self.source.snapshot == oldSelf.source.snapshot && quantity(string(self.source.size)).compareTo(quantity(string(oldSelf.source.size)))
                 == 0)
+            - message: 'readOnly cannot change: create another volume'
+              rule: (has(self.readOnly) && self.readOnly) == (has(oldSelf.readOnly)
+                && oldSelf.readOnly)
+            - message: a readOnly volume has a source, and readers in place of an
+                attachment
+              rule: 'has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment)
+                : !has(self.readers)'
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,
@@ -1184,6 +1568,26 @@ spec:
                   its frontend. Only the holder writes them.
                 maxLength: 65536
                 type: string
+              rollback:
+                description: The last request to go back to a snapshot.
+                properties:
+                  ended:
+                    description: Whether the target has finished. Until then no node
+                      can attach the volume.
+                    type: boolean
+                  failed:
+                    description: Why it has ended without success.
+                    type: string
+                  snapshot:
+                    description: Name of the Snapshot.
+                    type: string
+                  uid:
+                    description: UID of the Snapshot.
+                    type: string
+                required:
+                - snapshot
+                - uid
+                type: object
               size:
                 anyOf:
                 - type: integer
@@ -1365,6 +1769,10 @@ spec:
           rule: quantity(string(self.spec.size)).compareTo(quantity(string(oldSelf.spec.size)))
             >= 0 || has(self.status) && has(self.status.size) && quantity(string(self.spec.size)).compareTo(quantity(string(self.status.size)))
             >= 0
+        - message: a volume cannot be in use during a rollback
+          rule: '!has(self.status) || !has(self.status.rollback) || has(self.status.rollback.ended)
+            && self.status.rollback.ended || !has(self.spec.attachment) && !has(self.spec.readers)
+            && !has(self.spec.initiators)'
     served: true
     storage: true
     subresources:
@@ -1470,11 +1878,6 @@ rules:
   - ""
   resources:
   - persistentvolumeclaims
-  verbs:
-  - get
-- apiGroups:
-  - ""
-  resources:
   - persistentvolumes
   verbs:
   - get
@@ -1502,6 +1905,22 @@ rules:
   - customresourcedefinitions
   verbs:
   - get
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies/status
+  - storagepools/finalizers
+  - volumes/finalizers
+  verbs:
+  - update
 - apiGroups:
   - cask.storage
   resources:
@@ -1536,13 +1955,6 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - storagepools/finalizers
-  - volumes/finalizers
-  verbs:
-  - update
-- apiGroups:
-  - cask.storage
-  resources:
   - volumes
   verbs:
   - get
@@ -1550,6 +1962,22 @@ rules:
   - patch
   - update
   - watch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshots
+  verbs:
+  - create
+  - delete
+  - list
+- apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshots
+  verbs:
+  - create
+  - delete
+  - list
 - apiGroups:
   - storage.k8s.io
   resources:
@@ -1934,6 +2362,23 @@ rules:
   verbs:
   - update
   - patch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshotclasses
+  - volumegroupsnapshotcontents
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshotcontents
+  - volumegroupsnapshotcontents/status
+  verbs:
+  - update
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -1972,6 +2417,19 @@ rules:
   - volumes
   verbs:
   - get
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots
+  verbs:
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots/status
+  verbs:
+  - update
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -2215,6 +2673,17 @@ spec:
   volumeLifecycleModes:
   - Persistent
 ---
+apiVersion: v1
+data:
+  GROUP_SNAPSHOTS: "false"
+kind: ConfigMap
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-snapshotter
+    app.kubernetes.io/name: cask
+  name: cask-snapshotter
+  namespace: cask-system
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -2316,6 +2785,10 @@ spec:
       - args:
         - --csi-address=/csi/csi.sock
         - --timeout=60s
+        - --feature-gates=CSIVolumeGroupSnapshot=$(GROUP_SNAPSHOTS)
+        envFrom:
+        - configMapRef:
+            name: cask-snapshotter
         image: localhost/csi-snapshotter:dev
         name: csi-snapshotter
         resources:
@@ -2550,6 +3023,7 @@ spec:
       - volumes.cask.storage
       - storagepools.cask.storage
       - snapshots.cask.storage
+      - protectionpolicies.cask.storage
       resources:
       - customresourcedefinitions
   paramKind:
@@ -2607,6 +3081,7 @@ spec:
       - volumes.cask.storage
       - storagepools.cask.storage
       - snapshots.cask.storage
+      - protectionpolicies.cask.storage
       resources:
       - customresourcedefinitions
   paramKind:

@@ -101,7 +101,8 @@ install_cask() {
   manifest deploy/cask-operator.yaml | kubectl apply -f - >/dev/null
   if [ "${CLUSTER:-lab}" != existing ]; then # others may have it
     manifest deploy/cask-snapshot-controller.yaml | kubectl apply -f - >/dev/null
-    await 30 kubectl apply -f deploy/examples/volumesnapshotclass.yaml
+    await 30 kubectl apply -f deploy/examples/volumesnapshotclass.yaml -f deploy/examples/volumegroupsnapshotclass.yaml
+    kubectl -n cask-system set env deployment/cask-csi-controller -c csi-snapshotter GROUP_SNAPSHOTS=true >/dev/null
   fi
   kubectl -n cask-system rollout status deployment/cask-operator --timeout 120s
   kubectl -n cask-system rollout status deployment/cask-csi-controller --timeout 120s

@@ -47,7 +47,7 @@ manifests() {
   generate -root "$tree"
   cp "$tree"/deploy/cask-{operator,network-policies,snapshot-controller}.yaml "$OUT"
   cp "$tree/deploy/monitoring/alerts.yaml" "$OUT/cask-alerts.yaml"
-  cp "$tree"/deploy/examples/{storagepool,storageclass,volumesnapshotclass}.yaml "$OUT"
+  cp "$tree"/deploy/examples/{storagepool,storageclass,volumesnapshotclass,volumegroupsnapshotclass}.yaml "$OUT"
   sed -s '1{/^---/!i ---
 }' "$tree"/deploy/crd/*.yaml >"$OUT/cask-crds.yaml"
   archive "$tree/charts" cask | gzip -n9 >"$OUT/cask-${VERSION#v}.tgz"

@@ -119,6 +119,15 @@ priorityClasses:
 # finds nothing.
 snapshotController:
   enabled: false
+# VolumeGroupSnapshots, for a cluster whose own snapshot controller serves them (API v1).
+# snapshotController.enabled turns them on too.
+groupSnapshots:
+  enabled: false
+# The sidecar that tells backup programs which blocks have changed. It runs when it has an
+# image of external-snapshot-metadata, and a Secret of type kubernetes.io/tls for its Service.
+changedBlocks:
+  image: ""
+  tlsSecret: cask-changed-blocks
 
 # NetworkPolicies that close all ports of Cask's pods, except those that are needed. Both
 # lists contain NetworkPolicyPeers, for example {ipBlock: {cidr: 10.0.0.0/8}}. An empty

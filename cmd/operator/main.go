@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
@@ -128,7 +127,7 @@ func run(o options) error {
 	}
 	mgr, err := ctrl.NewManager(cfg, manager.Options{
 		Scheme:                        controllers.Scheme(),
-		Cache:                         cache.Options{DefaultNamespaces: map[string]cache.Config{o.settings.Namespace: {}}},
+		Cache:                         controllers.Cache(o.settings.Namespace),
 		Metrics:                       server.Options{BindAddress: o.metrics, ExtraHandlers: map[string]http.Handler{profiles.Path: profiles.Handler()}},
 		HealthProbeBindAddress:        o.health,
 		LeaderElection:                o.leaderElection,

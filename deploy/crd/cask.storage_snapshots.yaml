@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    controller-gen.kubebuilder.io/version: v0.19.0
+    controller-gen.kubebuilder.io/version: v0.21.0
   name: snapshots.cask.storage
 spec:
   group: cask.storage
@@ -63,6 +63,25 @@ spec:
           spec:
             description: What the snapshot is of.
             properties:
+              group:
+                description: Snapshots of other volumes that are of the same instant.
+                properties:
+                  attempt:
+                    description: |-
+                      Identifier of this attempt to take the group. After an interruption all snapshots are
+                      deleted, and new ones have another identifier.
+                    maxLength: 63
+                    type: string
+                  members:
+                    description: Number of snapshots in the group.
+                    format: int32
+                    maximum: 32
+                    minimum: 1
+                    type: integer
+                required:
+                - attempt
+                - members
+                type: object
               volume:
                 description: Name of the Volume.
                 maxLength: 50
@@ -74,6 +93,10 @@ spec:
             required:
             - volume
             type: object
+            x-kubernetes-validations:
+            - message: the group of a snapshot cannot change
+              rule: has(self.group) == has(oldSelf.group) && (!has(self.group) ||
+                self.group == oldSelf.group)
           status:
             description: What the target and the operator say about the snapshot.
             properties:
@@ -137,11 +160,32 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              difference:
+                description: Answer to the annotation cask.storage/compare.
+                properties:
+                  bytes:
+                    description: Size of the records that changed between the two.
+                    format: int64
+                    type: integer
+                  since:
+                    description: Number of the earlier snapshot in the history of
+                      the volume.
+                    format: int64
+                    type: integer
+                required:
+                - bytes
+                - since
+                type: object
               epoch:
                 description: Epoch of the target that recorded the snapshot. With
                   seq it identifies the content.
                 format: int64
                 type: integer
+              frozen:
+                description: |-
+                  Whether the file system was frozen while the snapshot was taken. Written by its node,
+                  a moment after the snapshot is ready.
+                type: boolean
               released:
                 description: Whether the volume no longer has the snapshot. Set by
                   the target while releasing.
@@ -162,6 +206,11 @@ spec:
                 description: Size of the volume when the snapshot was taken.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              step:
+                description: |-
+                  Progress of a snapshot that the node or other volumes take part in: Prepared, Freezing,
+                  Quiet, Holding or Ended.
+                type: string
               takenAt:
                 description: When the snapshot was taken.
                 format: date-time

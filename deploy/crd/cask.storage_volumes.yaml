@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    controller-gen.kubebuilder.io/version: v0.19.0
+    controller-gen.kubebuilder.io/version: v0.21.0
   name: volumes.cask.storage
 spec:
   group: cask.storage
@@ -162,6 +162,14 @@ spec:
                   when unknown.
                 maxLength: 317
                 type: string
+              clone:
+                description: |-
+                  When a volume with a source copies it: background, as when absent, is after 10 minutes;
+                  linked is only when the source is deleted.
+                enum:
+                - background
+                - linked
+                type: string
               compression:
                 default: lz4
                 description: Compression algorithm for the data on the replicas.
@@ -285,6 +293,43 @@ spec:
                   Node that the first consumer was scheduled to. A replica and the target are placed
                   there if possible.
                 type: string
+              readOnly:
+                description: |-
+                  Whether the volume shows its source and refuses writes. It is linked, and several nodes
+                  can use it.
+                type: boolean
+              readers:
+                description: The nodes that may use a readOnly volume now. Set by
+                  the CSI controller.
+                items:
+                  description: VolumeAttachment gives a volume to one node.
+                  properties:
+                    id:
+                      description: |-
+                        Identifier of this attachment, different for each one. A host that returns with an
+                        older one is rejected.
+                      maxLength: 64
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    node:
+                      description: Name of the node.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    readOnly:
+                      description: Whether the volume is attached for reading only.
+                      type: boolean
+                  required:
+                  - id
+                  - node
+                  type: object
+                maxItems: 24
+                type: array
+                x-kubernetes-list-map-keys:
+                - node
+                x-kubernetes-list-type: map
               recordSize:
                 default: 8Ki
                 description: |-
@@ -397,6 +442,13 @@ spec:
               rule: has(self.source) == has(oldSelf.source) && (!has(self.source)
                 || self.source.snapshot == oldSelf.source.snapshot && quantity(string(self.source.size)).compareTo(quantity(string(oldSelf.source.size)))
                 == 0)
+            - message: 'readOnly cannot change: create another volume'
+              rule: (has(self.readOnly) && self.readOnly) == (has(oldSelf.readOnly)
+                && oldSelf.readOnly)
+            - message: a readOnly volume has a source, and readers in place of an
+                attachment
+              rule: 'has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment)
+                : !has(self.readers)'
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,
@@ -586,6 +638,26 @@ spec:
                   its frontend. Only the holder writes them.
                 maxLength: 65536
                 type: string
+              rollback:
+                description: The last request to go back to a snapshot.
+                properties:
+                  ended:
+                    description: Whether the target has finished. Until then no node
+                      can attach the volume.
+                    type: boolean
+                  failed:
+                    description: Why it has ended without success.
+                    type: string
+                  snapshot:
+                    description: Name of the Snapshot.
+                    type: string
+                  uid:
+                    description: UID of the Snapshot.
+                    type: string
+                required:
+                - snapshot
+                - uid
+                type: object
               size:
                 anyOf:
                 - type: integer
@@ -767,6 +839,10 @@ spec:
           rule: quantity(string(self.spec.size)).compareTo(quantity(string(oldSelf.spec.size)))
             >= 0 || has(self.status) && has(self.status.size) && quantity(string(self.spec.size)).compareTo(quantity(string(self.status.size)))
             >= 0
+        - message: a volume cannot be in use during a rollback
+          rule: '!has(self.status) || !has(self.status.rollback) || has(self.status.rollback.ended)
+            && self.status.rollback.ended || !has(self.spec.attachment) && !has(self.spec.readers)
+            && !has(self.spec.initiators)'
     served: true
     storage: true
     subresources:

@@ -1,4 +1,5 @@
-# For VolumeSnapshots of Cask's volumes. It has no parameters.
+# For VolumeSnapshots of Cask's volumes. With the parameter freeze: "false", mounted file
+# systems are not frozen.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata:

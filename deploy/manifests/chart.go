@@ -130,7 +130,7 @@ func templateOf(objects []client.Object) ([]byte, error) {
 		return nil, err
 	}
 	s := withLists(string(text))
-	for _, b := range slices.Concat(imageBlocks, resourceBlocks, labelBlocks) {
+	for _, b := range slices.Concat(imageBlocks, resourceBlocks, labelBlocks, snapshotBlocks) {
 		s = b.at.ReplaceAllString(s, b.template)
 	}
 	for _, v := range values {

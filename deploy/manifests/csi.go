@@ -65,13 +65,17 @@ func (p Params) csiController() client.Object {
 			sidecar("csi-provisioner", p.ProvisionerImage,
 				arg("extra-create-metadata", true), arg("feature-gates", "Topology=true"), arg("timeout", "30s"), arg("default-fstype", "ext4")),
 			sidecar("csi-attacher", p.AttacherImage, arg("timeout", "30s")),
-			sidecar("csi-snapshotter", p.SnapshotterImage, arg("timeout", "60s")),
+			p.withGroups(sidecar("csi-snapshotter", p.SnapshotterImage, arg("timeout", "60s"))),
 			sidecar("csi-resizer", p.ResizerImage, arg("timeout", "60s"), arg("handle-volume-inuse-error", false)),
 		},
 		Volumes: []corev1.Volume{{Name: "socket", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	})
 	d := p.deployment("cask-csi-controller", pod)
 	d.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
+	if spec := &d.Spec.Template.Spec; p.chart {
+		spec.Containers = append(spec.Containers, corev1.Container{Name: "@changedBlocksContainer@"})
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "@changedBlocksVolume@"})
+	}
 	return d
 }
 

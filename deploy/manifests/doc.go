@@ -100,7 +100,7 @@ func (p Params) Groups(g Generated) []Group {
 		{"rbac", p.rbac(g.Roles)},
 		{"priorities", p.priorities()},
 		{"operator", []client.Object{p.operator()}},
-		{"csi", []client.Object{p.csiDriver(), p.csiController(), p.csiNode(), p.attach()}},
+		{"csi", []client.Object{p.csiDriver(), p.snapshotterDefaults(), p.csiController(), p.csiNode(), p.attach()}},
 	}
 }
 

@@ -60,6 +60,7 @@ func (p Params) guarded() []admissionv1.NamedRuleWithOperations {
 	}
 	return []admissionv1.NamedRuleWithOperations{
 		deletion("", "namespaces", p.Namespace),
-		deletion("apiextensions.k8s.io", "customresourcedefinitions", "volumes."+v1alpha1.GroupVersion.Group, "storagepools."+v1alpha1.GroupVersion.Group, "snapshots."+v1alpha1.GroupVersion.Group),
+		deletion("apiextensions.k8s.io", "customresourcedefinitions", "volumes."+v1alpha1.GroupVersion.Group, "storagepools."+v1alpha1.GroupVersion.Group,
+			"snapshots."+v1alpha1.GroupVersion.Group, "protectionpolicies."+v1alpha1.GroupVersion.Group),
 	}
 }

@@ -37,7 +37,7 @@ func monitored(t *testing.T, values string) release {
 // TestNoMonitoring: a cluster without the Prometheus Operator has no such kinds.
 func TestNoMonitoring(t *testing.T) {
 	for name, o := range byName(render(t, monitored(t, "{}"))) {
-		if kind := o.GetObjectKind().GroupVersionKind(); kind.Group == "monitoring.coreos.com" || kind.Kind == "ConfigMap" {
+		if kind := o.GetObjectKind().GroupVersionKind(); kind.Group == "monitoring.coreos.com" || kind.Kind == "ConfigMap" && o.GetName() != "cask-snapshotter" {
 			t.Errorf("%s is made", name)
 		}
 	}

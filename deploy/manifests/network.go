@@ -40,7 +40,7 @@ func (p Params) NetworkPolicies(from Peers) []client.Object {
 	return []client.Object{
 		p.policy("cask", pods(), ingress(from.Metrics, portOperatorMetrics, v1alpha1.PortHealth)),
 		p.policy("cask-targets", targets, ingress(from.Hosts, v1alpha1.PortNVMe, v1alpha1.PortISCSI)),
-		p.policy("cask-snapshots", targets, ingress(peers(targets), v1alpha1.PortSnapshots)),
+		p.policy("cask-snapshots", targets, ingress(peers(targets, metav1.LabelSelector{MatchLabels: labelsOf(saCSIController)}), v1alpha1.PortSnapshots)),
 		p.policy("cask-replicas", replicas,
 			ingress(peers(roles(v1alpha1.RoleTarget, v1alpha1.RoleReplica)), v1alpha1.PortReplication),
 			networkingv1.NetworkPolicyEgressRule{To: peers(replicas), Ports: tcp(v1alpha1.PortReplication)}),

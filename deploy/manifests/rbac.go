@@ -111,11 +111,13 @@ func csiControllerRules() []rbacv1.PolicyRule {
 }
 
 // csiNodeRules: it says on the Volume how it attached it, and asks whose the
-// Volume is before it gives up what could not be written.
+// Volume is before it gives up what could not be written. It freezes file systems for Snapshots.
 func csiNodeRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
 		rule("", words("events"), words("create", "patch")),
 		rule(v1alpha1.GroupVersion.Group, words("volumes"), words("get")),
+		rule(v1alpha1.GroupVersion.Group, words("snapshots"), words("watch")),
+		rule(v1alpha1.GroupVersion.Group, words("snapshots/status"), words("update", "patch")),
 	}
 }
 

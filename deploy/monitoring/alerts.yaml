@@ -246,6 +246,14 @@ groups:
       summary: 'IO containers of StoragePools that give Prometheus no metrics: {{ $value }}.'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskmetricsmissing
 
+  - alert: CaskProtectionLate
+    expr: max by (policy, persistentvolumeclaim, claim_namespace) (cask_protection_late) == 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Claim {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} gets no snapshots from policy {{ $labels.policy }}.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskprotectionlate
+
   - alert: CaskVersionSkew
     expr: count(count by (version) (cask_pods{version!=""})) > 1
     for: 24h

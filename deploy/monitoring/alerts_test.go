@@ -72,7 +72,7 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("%s: severity %q", r.Alert, r.Labels["severity"])
 		}
 		summary := r.Annotations["summary"]
-		if strings.Contains(r.Expr, "cask:volume_claim:info") != strings.Contains(summary, "$labels.claim") {
+		if strings.Contains(r.Expr, "cask:volume_claim:info") != strings.Contains(summary, "$labels.claim ") {
 			t.Errorf("%s: an alert of a volume names its claim: %s", r.Alert, summary)
 		}
 	}

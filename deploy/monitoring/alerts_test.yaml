@@ -276,3 +276,17 @@ tests:
       exp_annotations:
         summary: 2 versions of Cask have been running together for a day.
         runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskversionskew
+
+- name: protection
+  interval: 1m
+  input_series:
+  - {series: 'cask_protection_late{policy="hourly", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x4 1x20'}
+  alert_rule_test:
+  - {eval_time: 12m, alertname: CaskProtectionLate, exp_alerts: []}
+  - eval_time: 20m
+    alertname: CaskProtectionLate
+    exp_alerts:
+    - exp_labels: {severity: warning, policy: hourly, persistentvolumeclaim: data, claim_namespace: shop}
+      exp_annotations:
+        summary: Claim shop/data gets no snapshots from policy hourly.
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskprotectionlate

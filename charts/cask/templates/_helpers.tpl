@@ -80,3 +80,26 @@ only the values of the release before.
         {{ $key }}: {{ toJson $value }}
 {{- end }}
 {{- end }}
+
+{{- /* The sidecar for changed blocks, in the pod of the CSI controller. */}}
+{{- define "cask.changedBlocksContainer" }}
+{{- with (.Values.changedBlocks).image }}
+      - name: csi-snapshot-metadata
+        image: {{ include "cask.registry" (list $ .) | quote }}
+        {{- with $.Values.imagePullPolicy }}
+        imagePullPolicy: {{ . }}
+        {{- end }}
+        args: [--csi-address=/csi/csi.sock, --port=50051, --tls-cert=/tls/tls.crt, --tls-key=/tls/tls.key]
+        resources: {{ toJson ($.Values.resources).csiSidecars }}
+        securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+        volumeMounts: [{name: socket, mountPath: /csi}, {name: tls, mountPath: /tls, readOnly: true}]
+{{- end }}
+{{- end }}
+
+{{- /* Optional, so that a missing Secret does not stop the other containers. */}}
+{{- define "cask.changedBlocksVolume" }}
+{{- if (.Values.changedBlocks).image }}
+      - name: tls
+        secret: {secretName: {{ .Values.changedBlocks.tlsSecret | default "cask-changed-blocks" | quote }}, optional: true}
+{{- end }}
+{{- end }}

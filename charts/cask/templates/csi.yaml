@@ -17,6 +17,18 @@ spec:
   volumeLifecycleModes:
   - Persistent
 ---
+apiVersion: v1
+data:
+  GROUP_SNAPSHOTS: "false"
+kind: ConfigMap
+metadata:
+  labels:
+    {{- include "cask.commonLabels" . }}
+    app.kubernetes.io/component: cask-snapshotter
+    app.kubernetes.io/name: cask
+  name: cask-snapshotter
+  namespace: '{{ .Release.Namespace }}'
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -144,6 +156,10 @@ spec:
       - args:
         - --csi-address=/csi/csi.sock
         - --timeout=60s
+        - --feature-gates=CSIVolumeGroupSnapshot={{ if or (.Values.snapshotController).enabled (.Values.groupSnapshots).enabled }}true{{ else }}$(GROUP_SNAPSHOTS){{ end }}
+        envFrom:
+        - configMapRef:
+            name: cask-snapshotter
         image: '{{ include "cask.registry" (list . (or .Values.snapshotterImage (replace "csi-provisioner" "csi-snapshotter" .Values.provisionerImage))) }}'
         {{- with .Values.imagePullPolicy }}
         imagePullPolicy: {{ . }}
@@ -196,6 +212,7 @@ spec:
         volumeMounts:
         - mountPath: /csi
           name: socket
+      {{- include "cask.changedBlocksContainer" . }}
       enableServiceLinks: false
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{ toJson . }}
@@ -230,6 +247,7 @@ spec:
       volumes:
       - emptyDir: {}
         name: socket
+      {{- include "cask.changedBlocksVolume" . }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet

@@ -108,11 +108,6 @@ rules:
   - ""
   resources:
   - persistentvolumeclaims
-  verbs:
-  - get
-- apiGroups:
-  - ""
-  resources:
   - persistentvolumes
   verbs:
   - get
@@ -140,6 +135,22 @@ rules:
   - customresourcedefinitions
   verbs:
   - get
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies/status
+  - storagepools/finalizers
+  - volumes/finalizers
+  verbs:
+  - update
 - apiGroups:
   - cask.storage
   resources:
@@ -174,13 +185,6 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - storagepools/finalizers
-  - volumes/finalizers
-  verbs:
-  - update
-- apiGroups:
-  - cask.storage
-  resources:
   - volumes
   verbs:
   - get
@@ -188,6 +192,22 @@ rules:
   - patch
   - update
   - watch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshots
+  verbs:
+  - create
+  - delete
+  - list
+- apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshots
+  verbs:
+  - create
+  - delete
+  - list
 - apiGroups:
   - storage.k8s.io
   resources:
@@ -582,6 +602,23 @@ rules:
   verbs:
   - update
   - patch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshotclasses
+  - volumegroupsnapshotcontents
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshotcontents
+  - volumegroupsnapshotcontents/status
+  verbs:
+  - update
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -622,6 +659,19 @@ rules:
   - volumes
   verbs:
   - get
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots
+  verbs:
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots/status
+  verbs:
+  - update
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -81,11 +81,12 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
 	var (
-		volumes v1alpha1.VolumeList
-		pools   v1alpha1.StoragePoolList
-		pods    corev1.PodList
+		volumes  v1alpha1.VolumeList
+		pools    v1alpha1.StoragePoolList
+		pods     corev1.PodList
+		policies v1alpha1.ProtectionPolicyList
 	)
-	for _, list := range []client.ObjectList{&volumes, &pools, &pods} {
+	for _, list := range []client.ObjectList{&volumes, &pools, &pods, &policies} {
 		// What is read here is not changed, so it needs no copy.
 		if err := c.cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 			ctrl.LoggerFrom(ctx).Error(err, "the metrics of volumes and pools are missing in this scrape")
@@ -100,6 +101,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		w.pool(&pools.Items[i])
 	}
 	w.pods(pods.Items)
+	w.policies(policies.Items)
 }
 
 // described are all metrics of a collector.

@@ -1,6 +1,6 @@
 #!/bin/bash
-# update.sh copies the CRDs of VolumeSnapshots from the module of the snapshot controller, in
-# the version that hack/lab/sidecars has. They are licensed under Apache-2.0.
+# update.sh copies the CRDs of VolumeSnapshots and their groups from the module of their controller,
+# in the version that hack/lab/sidecars has. They are licensed under Apache-2.0.
 set -euo pipefail
 cd "$(dirname "$0")"
 MODULE=github.com/kubernetes-csi/external-snapshotter/client/v8
@@ -9,6 +9,4 @@ export GOWORK=off
 version=$(go list -m -f '{{.Version}}' "$MODULE")
 dir=$(go mod download -json "$MODULE@$version" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
 cd - >/dev/null
-for kind in volumesnapshotclasses volumesnapshotcontents volumesnapshots; do
-  install -m 644 "$dir/config/crd/snapshot.storage.k8s.io_$kind.yaml" .
-done
+install -m 644 "$dir"/config/crd/*snapshot.storage.k8s.io_*.yaml .

@@ -33,11 +33,6 @@ rules:
   - ""
   resources:
   - persistentvolumeclaims
-  verbs:
-  - get
-- apiGroups:
-  - ""
-  resources:
   - persistentvolumes
   verbs:
   - get
@@ -65,6 +60,22 @@ rules:
   - customresourcedefinitions
   verbs:
   - get
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - protectionpolicies/status
+  - storagepools/finalizers
+  - volumes/finalizers
+  verbs:
+  - update
 - apiGroups:
   - cask.storage
   resources:
@@ -99,13 +110,6 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - storagepools/finalizers
-  - volumes/finalizers
-  verbs:
-  - update
-- apiGroups:
-  - cask.storage
-  resources:
   - volumes
   verbs:
   - get
@@ -113,6 +117,22 @@ rules:
   - patch
   - update
   - watch
+- apiGroups:
+  - groupsnapshot.storage.k8s.io
+  resources:
+  - volumegroupsnapshots
+  verbs:
+  - create
+  - delete
+  - list
+- apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshots
+  verbs:
+  - create
+  - delete
+  - list
 - apiGroups:
   - storage.k8s.io
   resources:

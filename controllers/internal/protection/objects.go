@@ -1,0 +1,128 @@
+package protection
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/pv"
+)
+
+// annotationClaims has the claims that a snapshot was requested for, separated by commas.
+const annotationClaims = "cask.storage/claims"
+
+// object is a snapshot of the policy's kind. It is unstructured and not cached, because a
+// cluster need not have these kinds.
+func object(p *v1alpha1.ProtectionPolicy, name string) *unstructured.Unstructured {
+	o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "snapshot.storage.k8s.io/v1", "kind": "VolumeSnapshot"}}
+	if p.Spec.Together {
+		o.Object = map[string]any{"apiVersion": "groupsnapshot.storage.k8s.io/v1", "kind": "VolumeGroupSnapshot"}
+	}
+	o.SetNamespace(p.Namespace)
+	o.SetName(name)
+	return o
+}
+
+// requested is the object to create for these claims.
+func requested(p *v1alpha1.ProtectionPolicy, claims []string, now time.Time) *unstructured.Unstructured {
+	o, prefix := object(p, ""), p.Name+"-"+now.UTC().Format("20060102-1504")+"-"
+	if p.Spec.Together {
+		o.Object["spec"] = map[string]any{"volumeGroupSnapshotClassName": p.Spec.ClassName, "source": map[string]any{"selector": p.Spec.Selector}}
+	} else {
+		o.Object["spec"] = map[string]any{"volumeSnapshotClassName": p.Spec.ClassName, "source": map[string]any{"persistentVolumeClaimName": claims[0]}}
+	}
+	o.SetGenerateName(prefix)
+	o.SetLabels(map[string]string{v1alpha1.LabelPolicy: p.Name})
+	o.SetAnnotations(map[string]string{annotationClaims: strings.Join(claims, ",")})
+	return o
+}
+
+func (r *Reconciler) shots(ctx context.Context, p *v1alpha1.ProtectionPolicy) ([]shot, error) {
+	kind := object(p, "").GroupVersionKind()
+	var all unstructured.UnstructuredList
+	all.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+	if err := r.API.List(ctx, &all, client.InNamespace(p.Namespace), client.MatchingLabels{v1alpha1.LabelPolicy: p.Name}); err != nil {
+		return nil, fmt.Errorf("list %ss: %w; if the cluster lacks this kind, install the snapshot controller", kind.Kind, err)
+	}
+	var shots []shot
+	for _, o := range all.Items {
+		claims := o.GetAnnotations()[annotationClaims]
+		if claims == "" || o.GetDeletionTimestamp() != nil {
+			continue
+		}
+		x := shot{name: o.GetName(), claims: strings.Split(claims, ","), at: o.GetCreationTimestamp().Time}
+		x.ready, _, _ = unstructured.NestedBool(o.Object, "status", "readyToUse")
+		x.problem, _, _ = unstructured.NestedString(o.Object, "status", "error", "message")
+		shots = append(shots, x)
+	}
+	slices.SortStableFunc(shots, func(a, b shot) int { return b.at.Compare(a.at) })
+	return shots, nil
+}
+
+func (r *Reconciler) claims(ctx context.Context, p *v1alpha1.ProtectionPolicy) ([]claim, error) {
+	selector, err := metav1.LabelSelectorAsSelector(&p.Spec.Selector)
+	if err != nil {
+		return nil, fmt.Errorf("correct the selector: %w", err)
+	}
+	var all corev1.PersistentVolumeClaimList
+	if err := r.API.List(ctx, &all, client.InNamespace(p.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+		return nil, fmt.Errorf("list claims: %w", err)
+	}
+	var claims []claim
+	for _, pvc := range all.Items {
+		c := claim{name: pvc.Name, created: pvc.CreationTimestamp.Time}
+		if v, err := r.volumeOf(ctx, &pvc); err != nil {
+			c.unfit = "has no volume of Cask: " + err.Error()
+		} else {
+			c.short = r.shortPool(ctx, v)
+		}
+		claims = append(claims, c)
+	}
+	return claims, nil
+}
+
+func (r *Reconciler) volumeOf(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (*v1alpha1.Volume, error) {
+	if pvc.Status.Phase != corev1.ClaimBound || pvc.DeletionTimestamp != nil {
+		return nil, errors.New("it is not bound, or is being deleted")
+	}
+	var bound corev1.PersistentVolume
+	if err := r.API.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &bound); err != nil {
+		return nil, err
+	}
+	if pv.VolumeOf(&bound) == "" {
+		return nil, errors.New("it belongs to another driver; leave it out of the selector")
+	}
+	var v v1alpha1.Volume
+	return &v, r.Client.Get(ctx, client.ObjectKey{Name: pv.VolumeOf(&bound)}, &v)
+}
+
+// shortPool names a place of a replica that has promised more than it has, and is down to its
+// reserve. In doubt there is none.
+func (r *Reconciler) shortPool(ctx context.Context, v *v1alpha1.Volume) string {
+	for _, replica := range v.Status.Replicas {
+		var pool v1alpha1.StoragePool
+		if r.Client.Get(ctx, client.ObjectKey{Name: replica.Pool}, &pool) != nil || ptr.Deref(pool.Spec.OvercommitPercent, 100) <= 100 {
+			continue
+		}
+		reserve := int64(max(ptr.Deref(pool.Spec.ReservePercent, 0), leastReserve))
+		for _, n := range pool.Status.Nodes {
+			if n.Name == replica.Node && n.Ready && n.Free.Value() < n.Capacity.Value()/100*reserve {
+				return fmt.Sprintf("pool %s on node %s", pool.Name, n.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// leastReserve is the percentage of free space below which any overcommitted pool runs short.
+const leastReserve = 5

@@ -3,8 +3,11 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -17,7 +20,7 @@ import (
 
 // commands are the constructors of the subcommands that speak to a cluster.
 var commands = []func(cl *cluster) *cobra.Command{
-	volumesCommand, explainCommand, whyCommand, verifyCommand, poolsCommand,
+	volumesCommand, explainCommand, whyCommand, verifyCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.
@@ -57,4 +60,35 @@ func (c *cluster) connect() (client.Reader, error) {
 
 func (c *cluster) name(arg string) explain.Name {
 	return explain.Name{Namespace: c.namespace, Name: arg, System: c.system}
+}
+
+// volume finds the name of the Volume that an argument means.
+func (c *cluster) volume(ctx context.Context, r client.Reader, arg string) (string, error) {
+	f, err := explain.Gather(ctx, r, c.name(arg))
+	if err != nil {
+		return "", err
+	}
+	if f.Volume == nil {
+		return "", fmt.Errorf("%s has no Volume yet; see: cask explain %s", arg, arg)
+	}
+	return f.Volume.Name, nil
+}
+
+// asking makes cmd one that asks a target for something, and waits for it.
+func (c *cluster) asking(cmd *cobra.Command, run func(ctx context.Context, w client.Client, args []string) error) *cobra.Command {
+	within := cmd.Flags().Duration("timeout", time.Hour, "how long to wait for it; afterwards it continues in the background")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r, err := c.connect()
+		if err != nil {
+			return err
+		}
+		w, ok := r.(client.Client)
+		if !ok {
+			return errors.New("the cluster cannot be written to")
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), *within)
+		defer cancel()
+		return run(ctx, w, args)
+	}
+	return cmd
 }

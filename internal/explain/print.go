@@ -50,6 +50,7 @@ func Write(w io.Writer, f *Facts) error {
 	if f.Volume != nil {
 		p.replicas(f)
 		p.target(f)
+		p.source(f.Volume)
 		p.conditions(f)
 	}
 	p.events(f)
@@ -217,6 +218,10 @@ func (p *printer) target(f *Facts) {
 			admitted = "admitted by the target"
 		}
 		p.line("  attached to node %s (%s, %s)", a.Node, a.ID, admitted)
+		return
+	}
+	if len(v.Spec.Readers) > 0 {
+		p.line("  attached for reading to nodes %s", nodesOf(v))
 		return
 	}
 	p.line("  not attached to a node")

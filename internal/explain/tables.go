@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -43,17 +44,21 @@ func writeVolumes(w io.Writer, volumes []v1alpha1.Volume, claims map[string]stri
 	now := &Facts{Now: time.Now()}
 	rows := []string{"NAME\tCLAIM\tSTATE\tIN SYNC\tVOTING\tLEVEL\tSIZE\tTARGET\tATTACHED\tAGE"}
 	for _, v := range volumes {
-		attached := ""
-		if v.Spec.Attachment != nil {
-			attached = v.Spec.Attachment.Node
-		}
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
 			v.Name, dash(claims[v.Name]), dash(v.Status.State), dash(v.Status.InSync), dash(v.Status.Voting), dash(v.Status.Level),
-			v.Spec.Size.String(), dash(v.Status.Target.Node), dash(attached), now.age(v.CreationTimestamp.Time)))
+			v.Spec.Size.String(), dash(v.Status.Target.Node), dash(nodesOf(&v)), now.age(v.CreationTimestamp.Time)))
 	}
 	p := &printer{w: w}
 	p.table(rows)
 	return p.err
+}
+
+func nodesOf(v *v1alpha1.Volume) string {
+	var names []string
+	for _, a := range v.Attachments() {
+		names = append(names, a.Node)
+	}
+	return strings.Join(names, ",")
 }
 
 func dash(s string) string {

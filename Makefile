@@ -77,7 +77,11 @@ upgrade: ## an earlier release upgraded under the load of a database, on a lab c
 
 .PHONY: measure-failover
 measure-failover: ## seconds from a lost node to the next commit, and pauses without kubelets, on the demo's cluster (FAILOVERS=6 SILENCE=10m)
-	@hack/failover.sh
+	@hack/measure.sh 'TestFailoverTime|TestSilentKubelets' -failovers $(or $(FAILOVERS),6) -silence $(or $(SILENCE),10m)
+
+.PHONY: measure-snapshots
+measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 groups, on the demo's cluster (about 40 min)
+	@hack/measure.sh 'TestSnapshotCost|TestGroups' -snapshots 100 -groups 50
 
 .PHONY: sim
 sim: ## the replication core against its simulator (SEEDS=20000, or SEED=1 again with its trace)

@@ -57,7 +57,7 @@ func TestHelm(t *testing.T) {
 
 	removeData(t, ns)
 	release(t, "uninstall", "cask", "--wait")
-	kubectl(t, "delete", "crd", "volumes.cask.storage", "storagepools.cask.storage", "--timeout=100s")
+	kubectl(t, "delete", "-f", "../../deploy/crd", "--timeout=100s")
 	kubectl(t, "delete", "storageclass", "cask")
 	kubectl(t, "delete", "namespace", elsewhere, "--timeout=100s")
 	nothingLeft(t)

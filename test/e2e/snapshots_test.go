@@ -3,31 +3,93 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-// claimFrom makes a PVC whose content comes from a VolumeSnapshot or another PVC, and a pod
-// that has it at /data. Both have this name.
-func claimFrom(t *testing.T, ns, name, size, source string) {
-	t.Helper()
-	apply(t, fmt.Sprintf("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: %s}, spec: {storageClassName: %s, "+
-		"accessModes: [ReadWriteOnce], resources: {requests: {storage: %s}}, dataSource: %s}}", name, ns, ns, size, source))
-	apply(t, fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: %s}, spec: {terminationGracePeriodSeconds: 0, "+
-		"containers: [{name: c, image: %q, imagePullPolicy: IfNotPresent, command: [sleep, infinity], securityContext: {runAsUser: 0}, volumeMounts: [{name: data, mountPath: /data}]}], "+
-		"volumes: [{name: data, persistentVolumeClaim: {claimName: %s}}]}}", name, ns, image, name))
+// pvc describes a claim. Only the name is needed.
+type pvc struct{ name, class, size, access, mode, source string }
+
+func (c pvc) in(ns string) string {
+	return fmt.Sprintf("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: %s, labels: {copy: '%t'}}, spec: {storageClassName: %s, "+
+		"accessModes: [%s], volumeMode: %s, resources: {requests: {storage: %s}}, dataSource: %s}}\n---\n", c.name, ns, c.source != "", cmp.Or(c.class, ns),
+		cmp.Or(c.access, "ReadWriteOnce"), cmp.Or(c.mode, "Filesystem"), cmp.Or(c.size, "400Mi"), cmp.Or(c.source, "null"))
 }
 
-// snapshot takes one of the claim data.
+// using makes claims, and a pod that has the first at /data and the second at /log. A raw block
+// volume is at /dev/data. It waits for the pod.
+func using(t *testing.T, ns, name, node string, claims ...pvc) {
+	t.Helper()
+	var objects, volumes, mounts, devices string
+	for i, c := range claims {
+		at := []string{"data", "log"}[i]
+		objects += c.in(ns)
+		volumes += fmt.Sprintf("{name: %s, persistentVolumeClaim: {claimName: %s}},", at, c.name)
+		if c.mode == "Block" {
+			devices += fmt.Sprintf("{name: %s, devicePath: /dev/%[1]s},", at)
+		} else {
+			mounts += fmt.Sprintf("{name: %s, mountPath: /%[1]s},", at)
+		}
+	}
+	apply(t, objects+fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: %s}, spec: {nodeName: %q, terminationGracePeriodSeconds: 0, volumes: [%s], "+
+		"containers: [{name: c, image: %q, imagePullPolicy: IfNotPresent, command: [sleep, infinity], securityContext: {runAsUser: 0}, volumeMounts: [%s], volumeDevices: [%s]}]}}",
+		name, ns, node, volumes, image, mounts, devices))
+	ready(t, ns, name)
+}
+
+// single is for volumes whose replicas do not matter.
+var single = map[string]string{"replicas": "1"}
+
+func fromSnapshot(name string) string {
+	return "{apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: " + name + "}"
+}
+
+// The requests for a snapshot of the claim data, and for a group of all claims that are no copies.
+// Both need a name, a namespace and a class.
+const (
+	oneSnapshot = "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: %s, namespace: %s}, " +
+		"spec: {volumeSnapshotClassName: %s, source: {persistentVolumeClaimName: data}}}"
+	oneGroup = "{apiVersion: groupsnapshot.storage.k8s.io/v1, kind: VolumeGroupSnapshot, metadata: {name: %s, namespace: %s}, " +
+		"spec: {volumeGroupSnapshotClassName: %s, source: {selector: {matchLabels: {copy: 'false'}}}}}"
+)
+
+// take applies such a request, and waits until it is ready.
+func take(t *testing.T, request string) {
+	t.Helper()
+	apply(t, request)
+	if _, err := try("---\n"+request, "wait", "-f", "-", "--for=jsonpath={.status.readyToUse}=true", "--timeout=280s"); err != nil {
+		t.Fatal(err, kubectl(t, "get", "snapshots.cask.storage", "-o", "yaml"))
+	}
+}
+
 func snapshot(t *testing.T, ns, name string) {
 	t.Helper()
-	apply(t, fmt.Sprintf("{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: %s, namespace: %s}, "+
-		"spec: {volumeSnapshotClassName: cask, source: {persistentVolumeClaimName: data}}}", name, ns))
-	says(t, time.Minute, []string{"true"}, "-n", ns, "get", "volumesnapshot", name, "-o", "jsonpath={.status.readyToUse}")
+	take(t, fmt.Sprintf(oneSnapshot, name, ns, "cask"))
+}
+
+// unfrozen names the classes of snapshots and groups that freeze nothing.
+func unfrozen(t *testing.T) string {
+	t.Helper()
+	for _, kind := range []string{"snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass", "groupsnapshot.storage.k8s.io/v1, kind: VolumeGroupSnapshotClass"} {
+		apply(t, "{apiVersion: "+kind+", metadata: {name: unfrozen}, driver: csi.cask.storage, deletionPolicy: Delete, parameters: {freeze: 'false'}}")
+	}
+	return "unfrozen"
+}
+
+// pluginSays runs the kubectl plugin, and waits until it prints all these words.
+func pluginSays(t *testing.T, ns, command string, words ...string) {
+	t.Helper()
+	eventually(t, time.Minute, func() error {
+		out, err := cask(append(strings.Fields(command), "-n", ns)...)
+		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out, w) }) {
+			return fmt.Errorf("cask %s does not say %q (%v):\n%s", command, words, err, out)
+		}
+		return nil
+	})
 }
 
 // gone waits until kubectl get finds nothing.
@@ -60,8 +122,7 @@ func TestSnapshots(t *testing.T) {
 	sh(t, ns, "app", "head -c 30000000 /dev/urandom > /data/f; rm /data/sum; sync -f /data")
 
 	start := time.Now()
-	claimFrom(t, ns, "restored", "600Mi", "{apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: one}")
-	ready(t, ns, "restored")
+	using(t, ns, "restored", "", pvc{name: "restored", size: "600Mi", source: fromSnapshot("one")})
 	t.Logf("the restored volume was usable after %v", time.Since(start).Round(100*time.Millisecond))
 	const check = "md5sum < /data/f | cmp - /data/sum; "
 	sh(t, ns, "restored", check+"test $(stat -f -c %b /data) -gt 130000; echo more > /data/more; sync -f /data")
@@ -70,8 +131,7 @@ func TestSnapshots(t *testing.T) {
 	gone(t, time.Minute, "pv", first)
 	says(t, time.Minute, []string{"HasSnapshots"}, "get", "volumes.cask.storage", first, "-o", "yaml")
 
-	claimFrom(t, ns, "clone", "600Mi", "{kind: PersistentVolumeClaim, name: restored}") // this copies restored first
-	ready(t, ns, "clone")
+	using(t, ns, "clone", "", pvc{name: "clone", size: "600Mi", source: "{kind: PersistentVolumeClaim, name: restored}"}) // this copies restored first
 	sh(t, ns, "clone", check+"grep more /data/more; rm /data/more")
 	temporary := "clone-" + kubectl(t, "-n", ns, "get", "pvc", "clone", "-o", "jsonpath={.spec.volumeName}")
 	kubectl(t, "-n", ns, "delete", "pod/clone", "pvc/clone", "--timeout=100s")
@@ -87,46 +147,45 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// TestSnapshotPause measures how long synchronous writes wait for a snapshot.
-func TestSnapshotPause(t *testing.T) {
-	long(t)
-	const snapshots = 30
+// TestRollback: a frozen snapshot has what was never synced. Two nodes read it at once, and the
+// volume goes back to it when no pod uses it.
+func TestRollback(t *testing.T) {
 	ns := namespace(t)
-	class(t, ns, nil)
-	claim(t, ns, ns, "1Gi", "Filesystem")
-	pod(t, ns, "app", nodes(t)[0], "Filesystem")
-	ready(t, ns, "app")
-	writer := make(chan string, 1)
-	go func() { // ends with the file stop
-		out, err := try("", "-n", ns, "exec", "app", "--", "sh", "-ec",
-			"until [ -e /data/stop ]; do dd if=/dev/zero of=/data/f bs=4k count=1 conv=notrunc,fsync 2>/dev/null; date +%s%3N; done")
-		if err != nil {
-			t.Error(err)
-		}
-		writer <- out
-	}()
-	time.Sleep(10 * time.Second) // without snapshots
-	for n := range snapshots {
-		snapshot(t, ns, fmt.Sprint("s", n))
+	class(t, ns, single)
+	using(t, ns, "app", "", pvc{name: "data"})
+	sh(t, ns, "app", "echo old > /data/f")
+	snapshot(t, ns, "one")
+	pluginSays(t, ns, "snapshots data", ns+"/one", "true")
+	sh(t, ns, "app", "echo new > /data/f; head -c 9000000 /dev/urandom > /data/more")
+	pluginSays(t, ns, "rollback data one", "--yes")
+	pluginSays(t, ns, "rollback data one --yes", "in use")
+	kubectl(t, "-n", ns, "delete", "pod/app")
+	for _, node := range nodes(t)[:2] {
+		using(t, ns, node, node, pvc{name: "shared", access: "ReadOnlyMany", source: fromSnapshot("one")})
+		sh(t, ns, node, "grep old /data/f; ! touch /data/g")
 	}
-	sh(t, ns, "app", "touch /data/stop")
-	var before int
-	var pauses []int
-	for at := range strings.FieldsSeq(<-writer) {
-		now, err := strconv.Atoi(at)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if before != 0 {
-			pauses = append(pauses, now-before)
-		}
-		before = now
+	pluginSays(t, ns, "explain shared", "400 MiB of 400 MiB are still read", "linked")
+	pluginSays(t, ns, "rollback data one --yes", "has the content")
+	using(t, ns, "again", "", pvc{name: "data"})
+	sh(t, ns, "again", "grep old /data/f; test ! -e /data/more")
+}
+
+// TestPolicy: policies take snapshots and groups, and keep as many as they should. The snapshots
+// survive their policy.
+func TestPolicy(t *testing.T) {
+	t.Parallel()
+	ns := namespace(t)
+	class(t, ns, single)
+	apply(t, pvc{name: "data"}.in(ns))
+	for name, spec := range map[string]string{"each": "schedule: '* * * * *'", "all": "schedule: '* * * * *', together: true", "never": "schedule: '0 0 31 2 *'"} {
+		apply(t, fmt.Sprintf("{apiVersion: cask.storage/v1alpha1, kind: ProtectionPolicy, metadata: {name: %s, namespace: %s}, "+
+			"spec: {selector: {matchLabels: {copy: 'false'}}, keep: {last: 1}, %s}}", name, ns, spec))
 	}
-	if len(pauses) < 10*snapshots {
-		t.Fatalf("only %d writes", len(pauses))
-	}
-	slices.Sort(pauses)
-	longest := pauses[len(pauses)-snapshots:]
-	t.Logf("%d writes, each with a process of its own; median %d ms. The longest %d: median %d ms, maximum %d ms", len(pauses), pauses[len(pauses)/2],
-		snapshots, longest[snapshots/2], longest[snapshots-1])
+	says(t, time.Minute, []string{"never matches"}, "-n", ns, "get", "protectionpolicy", "never", "-o", "yaml")
+	lastGood := []string{"-n", ns, "get", "protectionpolicy", "each", "all", "-o", "jsonpath={.items[*].status.claims[0].lastGood}"}
+	says(t, 4*time.Minute, []string{"each-", "all-"}, lastGood...)
+	first := strings.Fields(kubectl(t, lastGood...))
+	gone(t, 4*time.Minute, "-n", ns, "volumesnapshot/"+first[0], "volumegroupsnapshot/"+first[1])
+	kubectl(t, "-n", ns, "delete", "protectionpolicies", "--all")
+	says(t, time.Minute, []string{"each-", "all-"}, "-n", ns, "get", "volumesnapshots,volumegroupsnapshots")
 }

@@ -6,6 +6,8 @@ StorageClass:
   FromExistingClassName: cask
 SnapshotClass:
   FromExistingClassName: cask
+GroupSnapshotClass:
+  FromExistingClassName: cask
 DriverInfo:
   Name: csi.cask.storage
   SupportedSizeRange: {Min: 512Mi}
@@ -22,3 +24,5 @@ DriverInfo:
     readWriteOncePod: true
     snapshotDataSource: true
     pvcDataSource: true
+    groupSnapshot: true
+    capReadOnlyMany: true

@@ -43,6 +43,10 @@ images: build ## build the container images into archives (cached)
 release: ## a folder to install Cask from, in build/release (root; VERSION=v0.1.0 PREFIX=registry.example/storage/)
 	@hack/release.sh "$(VERSION)"
 
+.PHONY: try-release
+try-release: ## install that folder on a new lab cluster, and run the example on it (root; VERSION=v0.1.0)
+	@hack/try-release.sh "build/release/$(VERSION)"
+
 .PHONY: lab-up
 lab-up: setup ## start a three-node Kubernetes on this machine
 	@hack/lab/lab up $(NODES)

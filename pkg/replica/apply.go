@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
+	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/internal/mutant"
 	"github.com/cask-storage/cask/pkg/replication"
@@ -100,6 +102,7 @@ func (c *Core) checkPending() {
 // applyBatch applies ms, whose operations are ops. It returns the indexes of the copies
 // that did not repair what they overwrite.
 func (c *Core) applyBatch(ms []replication.Message, ops []store.Op) (unrepaired map[int]bool, err error) {
+	defer c.latencies.Since(block.OpWrite, time.Now())
 	steps, last := ops, markOf(ops)
 	if mutant.On(mutant.MarkApart) {
 		steps = markFirst(ops)
@@ -193,23 +196,4 @@ func (c *Core) latestSeq() history.Seq {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.latest
-}
-
-// flush makes everything stable that was applied.
-func (c *Core) flush(id uint64, reply Reply) {
-	c.mu.Lock()
-	c.pending.flushed = true
-	c.mu.Unlock()
-	c.onStore(func(s store.Store) {
-		m := replication.Message{Type: replication.Done, ID: id}
-		if mutant.On(mutant.FlushInMemory) {
-			reply(m)
-			return
-		}
-		if err := s.Flush(); err != nil {
-			m.Code, m.Text = codeOf(err), err.Error()
-			c.failLater(fmt.Errorf("flush: %w", err))
-		}
-		reply(m)
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/cask-storage/cask/internal/latency"
 	"github.com/cask-storage/cask/internal/version"
 	"github.com/cask-storage/cask/pkg/store"
 )
@@ -21,6 +22,11 @@ var (
 	descWaiting    = prometheus.NewDesc("cask_replica_requests_waiting", "Requests of the target that the replica has received and not begun.", []string{"volume", "replica"}, nil)
 	descUnreadable = prometheus.NewDesc("cask_replica_unreadable_bytes", "Bytes that this replica is known not to be able to read.", []string{"volume", "replica"}, nil)
 )
+
+func newLatencies(of Identity) *latency.Histograms {
+	return latency.New(prometheus.HistogramOpts{Name: "cask_replica_operation_duration_seconds",
+		Help: "Time that the replica's store took for a read, a batch of writes or a flush.", ConstLabels: prometheus.Labels{"volume": of.Volume, "replica": of.Replica}})
+}
 
 // collector provides a Server's metrics.
 type collector struct{ s *Server }
@@ -76,7 +82,7 @@ func (s *Server) space() (store.Space, bool) {
 // supervisor that checks /healthz should end it. A slow replica has not failed.
 func (s *Server) Handler() http.Handler {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collector{s}, version.Collector("replica"))
+	reg.MustRegister(collector{s}, s.core.latencies, version.Collector("replica"))
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	for _, path := range []string{"/healthz", "/readyz"} {

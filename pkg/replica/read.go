@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/buffer"
@@ -51,6 +52,7 @@ func (c *Core) read(conn ConnID, m *replication.Message, reply Reply) bool {
 
 // readAt reads e. If a part of e is damaged, it returns the damaged blocks.
 func (c *Core) readAt(s store.Store, buf []byte, e block.Extent) (block.Set, error) {
+	defer c.latencies.Since(block.OpRead, time.Now())
 	for {
 		_, before := c.lostNow()
 		err := s.ReadAt(buf, e.Off)

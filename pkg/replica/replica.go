@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/cask-storage/cask/internal/latency"
 	"github.com/cask-storage/cask/internal/logs"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
@@ -92,6 +93,8 @@ type Core struct {
 	turn    func()   // releases the turn to be rebuilt; nil: none is held
 	fail    replication.Code
 	text    string
+
+	latencies *latency.Histograms // nil without a Server
 
 	mu         sync.Mutex  // guards what is used outside Handle
 	current    ConnID      // the only connection that is obeyed

@@ -79,6 +79,7 @@ func NewServer(cfg Config) *Server {
 		}
 	}
 	s.core = Open(cfg)
+	s.core.latencies = newLatencies(cfg.Identity)
 	s.log.Info("replica opened", "state", s.core.String())
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
@@ -129,7 +130,7 @@ func (t *Target) complete(a volume.Action) {
 	}
 	t.stats.ops[r.Op].Add(1)
 	t.stats.bytes[r.Op].Add(r.Extent.Len)
-	t.latencies.observe(r.Op, t.now()-q.began)
+	t.latencies.Observe(r.Op, time.Duration(t.now()-q.began))
 	<-t.slots
 	r.Done(r, a.Err)
 }

@@ -61,7 +61,7 @@ func (t *Target) Collect(ch chan<- prometheus.Metric) {
 	}
 	count(descErrors, t.stats.errs.Load())
 	gauge(descQueue, float64(len(t.slots)))
-	t.latencies.all.Collect(ch)
+	t.latencies.Collect(ch)
 }
 
 func boolean(b bool) float64 {

@@ -16,7 +16,7 @@ func TestLatencies(t *testing.T) {
 	for op, took := range map[block.Op]time.Duration{
 		block.OpRead: 300 * time.Microsecond, block.OpWrite: 2 * time.Millisecond, block.OpFlush: time.Minute, block.OpUnmap: time.Second,
 	} {
-		tg.latencies.observe(op, volume.Time(took))
+		tg.latencies.Observe(op, took)
 	}
 	w := httptest.NewRecorder()
 	tg.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
@@ -38,6 +38,6 @@ func TestLatencies(t *testing.T) {
 func BenchmarkLatencies(b *testing.B) {
 	l := newLatencies("v")
 	for b.Loop() {
-		l.observe(block.OpWrite, volume.Time(time.Millisecond))
+		l.Since(block.OpWrite, time.Now())
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cask-storage/cask/internal/latency"
 	"github.com/cask-storage/cask/internal/logs"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -59,7 +60,7 @@ type Target struct {
 	dials sync.WaitGroup             // the links' goroutines
 	stats stats
 
-	latencies latencies
+	latencies *latency.Histograms
 
 	mu     sync.Mutex
 	events []func() // run by the loop

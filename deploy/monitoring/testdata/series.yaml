@@ -35,3 +35,5 @@
 - {series: 'kubelet_volume_stats_capacity_bytes{namespace="shop", persistentvolumeclaim="data"}', values: '9000x200'}
 - {series: 'container_cpu_usage_seconds_total{pod="pvc-1-rep-r0-6d4c-x", container="replica"}', values: '0+1x200'}
 - {series: 'container_memory_working_set_bytes{pod="pvc-1-ctrl-7f9b-x", container="target"}', values: '90000x200'}
+- {series: 'cask_replica_operation_duration_seconds_bucket{volume="pvc-1", replica="r0", op="write", le="0.01"}', values: '0+290x200'}
+- {series: 'cask_replica_operation_duration_seconds_bucket{volume="pvc-1", replica="r0", op="write", le="+Inf"}', values: '0+300x200'}

@@ -59,7 +59,7 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 	f.Uint64Var(&o.engine.Memory, "memory", dmu.DefaultMemory, "bytes of memory that this process may use")
 	f.StringVar(&o.Compression, "compression", "lz4", "compression of a new volume: lz4, zstd or off")
 	blockSize := f.Uint("block-size", dmu.DefaultBlockSize, "record size of a new volume in bytes, a power of two")
-	f.TextVar(&o.engine.IO, "io-engine", dmu.IOAuto, "auto (io_uring where the kernel and seccomp allow it), io_uring or threads")
+	f.TextVar(&o.engine.IO, "io-engine", dmu.IOAuto, "io_uring, aio, threads, or auto: the first of them that the kernel and seccomp allow")
 	f.DurationVar(&o.ScrubEvery, "scrub-every", 30*24*time.Hour, "time from the end of one scrub to the start of the next; 0: no scrubs, and a running one is paused")
 	o.Keys.Flags(f)
 	o.log.Flags(f)

@@ -52,8 +52,8 @@ func victim(arg string) {
 	if path := os.Getenv(journalEnv); path != "" {
 		keepJournal(path)
 	}
-	engines := []dmu.IO{dmu.IOAuto, dmu.IOThreads}
-	s, err := dmu.Open(dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%2]})
+	engines := []dmu.IO{dmu.IOAuto, dmu.IOAIO, dmu.IOThreads}
+	s, err := dmu.Open(dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%3]})
 	if err != nil {
 		victimFails(err)
 	}

@@ -293,7 +293,8 @@ func initialize(o Options) C.int {
 	engine, why := C.int(o.IO), C.int(0)
 	e := C.cask_init(C.uint64_t(o.arc()), C.uint64_t(o.dirty()), C.uint64_t(o.HostID), &engine, &why)
 	if why != 0 {
-		ioEngine.Store(fmt.Sprintf("%v, because io_uring fails: %v", IO(engine), syscall.Errno(why)))
+		faster := map[IO]IO{IOAIO: IOUring, IOThreads: IOAIO}[IO(engine)]
+		ioEngine.Store(fmt.Sprintf("%v, because %v fails: %v", IO(engine), faster, syscall.Errno(why)))
 	} else {
 		ioEngine.Store(IO(engine).String())
 	}

@@ -47,9 +47,10 @@ type IO int
 
 // The engines.
 const (
-	IOAuto    IO = iota // io_uring, or threads where it does not work
+	IOAuto    IO = iota // the first that works of io_uring, Linux AIO and threads
 	IOUring             // the same
 	IOThreads           // system calls on a few threads
+	IOAIO               // Linux AIO, or threads where it does not work
 )
 
 func (i IO) String() string {
@@ -58,19 +59,21 @@ func (i IO) String() string {
 		return "io_uring"
 	case IOThreads:
 		return "threads"
+	case IOAIO:
+		return "aio"
 	}
 	return "auto"
 }
 
 // UnmarshalText reads the name of an engine.
 func (i *IO) UnmarshalText(b []byte) error {
-	for k := IOAuto; k <= IOThreads; k++ {
+	for k := IOAuto; k <= IOAIO; k++ {
 		if k.String() == string(b) {
 			*i = k
 			return nil
 		}
 	}
-	return fmt.Errorf("I/O engine %q is not known, give auto, io_uring or threads: %w", b, block.ErrRange)
+	return fmt.Errorf("I/O engine %q is not known, give auto, io_uring, aio or threads: %w", b, block.ErrRange)
 }
 
 // MarshalText returns the name of the engine.

@@ -9,9 +9,13 @@ import (
 	"math/rand"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
@@ -254,14 +258,49 @@ func TestFlushErrorSticks(t *testing.T) {
 	}
 }
 
-// Everything works without io_uring, for example under a seccomp profile that forbids it.
-func TestThreads(t *testing.T) {
-	alone(t)
+// forbid has a system call fail in all threads, as the seccomp profile of a container does.
+func forbid(t *testing.T, call uint32) {
+	t.Helper()
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: call, Jf: 1},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program))); err != nil || errno != 0 {
+		t.Fatal(err, errno)
+	}
+}
+
+// Everything works under a seccomp profile that forbids the faster engines.
+func TestEngines(t *testing.T) {
+	for name, c := range map[string]struct {
+		forbidden []uint32
+		want      string
+	}{
+		"aio":     {[]uint32{unix.SYS_IO_URING_SETUP}, "aio, because io_uring fails"},
+		"refused": {[]uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SUBMIT}, "aio"},
+		"threads": {[]uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP}, "threads, because aio fails"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			alone(t)
+			for _, call := range c.forbidden {
+				forbid(t, call)
+			}
+			worksWith(t, c.want)
+		})
+	}
+}
+
+func worksWith(t *testing.T, engine string) {
 	o := extent(t, 64*mib)
-	o.IO = dmu.IOThreads
 	s := create(t, o)
-	if !strings.Contains(s.Describe(), "threads") {
-		t.Errorf("%s: want threads", s.Describe())
+	if !strings.Contains(s.Describe(), engine) {
+		t.Errorf("%s: want %s", s.Describe(), engine)
 	}
 	data := random(mib)
 	for i := range history.Seq(64) {

@@ -108,20 +108,41 @@ int io_now(io_t *io);
 void io_began(void);
 void io_ended(void);
 
-/* runtime_uring.c: 0, or an errno when io_uring does not work here. */
-int uring_start(void);
-void uring_submit(io_t *io);
-/* Has this thread ever submitted a request to io_uring? */
-int uring_used(void);
+/* runtime_workers.c */
+void workers_submit(io_t *io);
+
+#define	REAP_MAX	64	/* completions taken at once, on the stack */
+
+typedef struct {
+	io_t *io;
+	int result;
+} reap_t;
+
+/* A queue of requests in the kernel. Any thread may use it. */
+typedef struct {
+	void (*put)(io_t *io);
+	void (*submit)(void);		/* all that was put */
+	int (*take)(reap_t *out, int wait); /* can return 0 after a wait */
+} kernel_queue_t;
+
+/* runtime_reaper.c */
+void reaper_start(const kernel_queue_t *q);
+void reaper_submit(io_t *io);
 /* Submit what this thread has gathered (io_gather). */
 void io_hand_over(void);
 
+/* runtime_uring.c, runtime_aio.c: 0, or an errno when it does not work here. */
+int uring_start(void);
+int aio_start(void);
+/* Has this thread ever submitted a request to io_uring? */
+int uring_used(void);
+
 /* runtime_io.c: the engines. */
-enum { IO_AUTO = 0, IO_URING = 1, IO_THREADS = 2 };
+enum { IO_AUTO = 0, IO_URING = 1, IO_THREADS = 2, IO_AIO = 3 };
 
 /*
- * Start the engine that is wanted, or threads when io_uring does not work. Once
- * per process. Returns the engine; *why is the errno of io_uring, or 0.
+ * Start the engine that is wanted, or the next one that works. Once per
+ * process. Returns the engine; *why is the errno of the one before it, or 0.
  */
 int io_select(int wanted, int *why);
 void io_submit(io_t *io);

@@ -2,14 +2,6 @@
 
 /*
  * io_uring, by its system calls. One ring serves all extents of the process.
- *
- * Threads put requests into the submission queue under a lock. Each one then
- * enters the kernel itself, once for all requests that it has gathered.
- *
- * One thread, the reaper, waits for completions and runs what they lead to in
- * ZFS. That may block until another request completes, which the reaper would
- * have to notice. So a second thread watches the reaper. While the reaper is
- * stuck, it takes the completions, and the task queues run what follows.
  */
 #include "runtime_impl.h"
 #include <linux/io_uring.h>
@@ -18,13 +10,6 @@
 
 #define	ENTRIES		512	/* at once; a full queue is soon empty */
 #define	COMPLETIONS	4096	/* ZFS has fewer requests under way */
-#define	REAP_MAX	64	/* completions taken at once, on the stack */
-#define	WATCH_NS	(50 * 1000 * 1000)	/* tasks take less */
-
-typedef struct {
-	io_t *io;
-	int result;
-} reap_t;
 
 static struct {
 	int fd;
@@ -34,13 +19,8 @@ static struct {
 	pthread_mutex_t reap_lock;	/* guards cq_head */
 	unsigned *cq_head, *cq_tail, *cq_mask;
 	struct io_uring_cqe *cqes;
-	uint64_t rounds;		/* of the reaper; atomic */
-	int waits;			/* it is in the kernel; atomic */
 } ring = { .submit_lock = PTHREAD_MUTEX_INITIALIZER,
 	.reap_lock = PTHREAD_MUTEX_INITIALIZER };
-
-/* Not 0: this thread enters the kernel later, for several requests at once. */
-static __thread int gathering;
 
 static __thread int used;	/* this thread has submitted requests */
 
@@ -112,19 +92,6 @@ fill(struct io_uring_sqe *e, const io_t *io)
 	}
 }
 
-/* Have the kernel take what is queued, also that of other threads. */
-static void
-submit_all(void)
-{
-	int done;
-
-	do {
-		done = enter(ENTRIES, 0, 0);
-	} while (done < 0 && (errno == EINTR || errno == EAGAIN ||
-	    errno == EBUSY));
-	VERIFY3S(done, >=, 0);	/* any other error is a bug here */
-}
-
 static int
 submissions(void)
 {
@@ -132,29 +99,23 @@ submissions(void)
 	    __atomic_load_n(ring.sq_head, __ATOMIC_ACQUIRE));
 }
 
-void
-io_gather(void)
+/* Have the kernel take what is queued, also that of other threads. */
+static void
+submit_all(void)
 {
-	gathering++;
+	int done;
+
+	if (!submissions())
+		return;
+	do {
+		done = enter(ENTRIES, 0, 0);
+	} while (done < 0 && (errno == EINTR || errno == EAGAIN ||
+	    errno == EBUSY));
+	VERIFY3S(done, >=, 0);	/* any other error is a bug here */
 }
 
-/* The engine with threads has no ring, and nothing to submit. */
-void
-io_hand_over(void)
-{
-	if (gathering > 0 && ring.sqes != NULL && submissions())
-		submit_all();
-}
-
-void
-io_release(void)
-{
-	io_hand_over();
-	gathering--;
-}
-
-void
-uring_submit(io_t *io)
+static void
+put(io_t *io)
 {
 	(void) pthread_mutex_lock(&ring.submit_lock);
 	unsigned tail = *ring.sq_tail;
@@ -165,13 +126,10 @@ uring_submit(io_t *io)
 	fill(&ring.sqes[tail & *ring.sq_mask], io);
 	__atomic_store_n(ring.sq_tail, tail + 1, __ATOMIC_RELEASE);
 	(void) pthread_mutex_unlock(&ring.submit_lock);
-	if (!gathering)
-		submit_all();
 }
 
-/* Take up to REAP_MAX completions. */
 static int
-take(reap_t *out)
+take_completed(reap_t *out)
 {
 	int n = 0;
 
@@ -187,69 +145,17 @@ take(reap_t *out)
 	return (n);
 }
 
-static void
-finish(const reap_t *r, int n)
+static int
+take(reap_t *out, int wait)
 {
-	for (int i = 0; i < n; i++) {
-		if (r[i].result == -EINTR || r[i].result == -EAGAIN ||
-		    !io_progress(r[i].io, r[i].result))
-			uring_submit(r[i].io);
-	}
-}
+	int n = take_completed(out);
 
-static void *
-reaper(void *arg)
-{
-	reap_t r[REAP_MAX];
-	taskq_ent_t tasks;
-	int n;
-
-	(void) arg;
-	(void) pthread_setname_np(pthread_self(), "cask-reaper");
-	io_gather();
-	inline_completions_begin(&tasks);
-	for (;;) {
-		__atomic_add_fetch(&ring.rounds, 1, __ATOMIC_RELAXED);
-		if ((n = take(r)) > 0) {
-			finish(r, n);
-			inline_completions_run();
-			io_hand_over();
-			continue;
-		}
-		__atomic_store_n(&ring.waits, 1, __ATOMIC_RELAXED);
+	if (n == 0 && wait)
 		(void) enter(0, 1, IORING_ENTER_GETEVENTS);
-		__atomic_store_n(&ring.waits, 0, __ATOMIC_RELAXED);
-	}
-	return (NULL);
+	return (n);
 }
 
-/* Takes completions while the reaper is stuck in a task. */
-static void *
-watcher(void *arg)
-{
-	struct timespec pause = { .tv_nsec = WATCH_NS };
-	reap_t r[REAP_MAX];
-	uint64_t before = 0;
-	int n;
-
-	(void) arg;
-	(void) pthread_setname_np(pthread_self(), "cask-reaper2");
-	for (;;) {
-		(void) nanosleep(&pause, NULL);
-		uint64_t now = __atomic_load_n(&ring.rounds, __ATOMIC_RELAXED);
-		int stuck = now == before &&
-		    !__atomic_load_n(&ring.waits, __ATOMIC_RELAXED);
-		before = now;
-		/*
-		 * a thread may have gathered requests, and now wait for a lock
-		 */
-		if (submissions())
-			submit_all();
-		while (stuck && (n = take(r)) > 0)
-			finish(r, n);
-	}
-	return (NULL);
-}
+static const kernel_queue_t uring = { put, submit_all, take };
 
 int
 uring_start(void)
@@ -263,8 +169,6 @@ uring_start(void)
 	/* Linux 5.7: plain reads and writes, and no completion is dropped */
 	int e = p.features & IORING_FEAT_FAST_POLL ? map_rings(&p) : ENOSYS;
 	if (e == 0)
-		e = thread_start(reaper, NULL, 0);
-	if (e == 0)
-		e = thread_start(watcher, NULL, 0);
-	return (e);	/* after an error nothing is submitted to the ring */
+		reaper_start(&uring);
+	return (e);
 }

@@ -27,10 +27,11 @@ typedef struct cask_snap cask_snap;	/* a snapshot that is open */
 #define	CASK_IO_AUTO	0
 #define	CASK_IO_URING	1
 #define	CASK_IO_THREADS	2
+#define	CASK_IO_AIO	3
 
 /*
  * Start ZFS. Later calls only change the bounds on memory. *engine: the engine
- * that is wanted, then the one that runs; *why: the errno of io_uring, if it
+ * that is wanted, then the one that runs; *why: the errno of a faster one that
  * does not work.
  */
 int cask_init(uint64_t arc_max, uint64_t dirty_max, uint64_t hostid,

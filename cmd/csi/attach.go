@@ -15,6 +15,7 @@ import (
 
 	"github.com/cask-storage/cask/internal/attachprocess"
 	"github.com/cask-storage/cask/internal/logs"
+	"github.com/cask-storage/cask/internal/slack"
 	"github.com/cask-storage/cask/pkg/attach"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
@@ -63,6 +64,7 @@ func childCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "attach-child", Short: "serves one attachment; started by the agent", Args: cobra.NoArgs, Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) error {
+			slack.Set(slack.Go)
 			child.Helper, child.Log = []string{"/proc/self/exe", helperCommand().Use}, logger("attachment")
 			return child.Run(c.Context())
 		},

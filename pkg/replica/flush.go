@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
+	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/internal/mutant"
 	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
@@ -34,4 +35,46 @@ func (c *Core) flushStore(s store.Store) error {
 		c.failLater(fmt.Errorf("flush: %w", err))
 	}
 	return err
+}
+
+// stableAnswer is the acknowledgement that waits for the next flush. It covers all earlier ones.
+type stableAnswer struct {
+	seq      history.Seq
+	reply    Reply // nil: none waits
+	flushing bool
+}
+
+func wantStable(ms []replication.Message) bool {
+	for i := range ms {
+		if ms[i].Type != replication.Apply || ms[i].Flags&replication.FlagStable == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// ackStable acknowledges operations that are applied, once they are stable. The replica takes
+// further requests meanwhile, and these share the next flush.
+func (c *Core) ackStable(seq history.Seq, reply Reply) {
+	c.mu.Lock()
+	flushing := c.stable.flushing
+	c.stable = stableAnswer{seq, reply, true}
+	c.mu.Unlock()
+	if !flushing {
+		c.onStore(c.answerStable)
+	}
+}
+
+// answerStable flushes while an answer waits. After an error there is none again: the replica ends.
+func (c *Core) answerStable(s store.Store) {
+	for {
+		c.mu.Lock()
+		a := c.stable
+		c.stable = stableAnswer{flushing: a.reply != nil}
+		c.mu.Unlock()
+		if a.reply == nil || !mutant.On(mutant.StableUnflushed) && c.flushStore(s) != nil {
+			return
+		}
+		a.reply(replication.Message{Type: replication.Applied, Flags: replication.FlagStable, Seq: a.seq})
+	}
 }

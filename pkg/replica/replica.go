@@ -103,13 +103,14 @@ type Core struct {
 	applied    history.Seq // last operation that the store has
 	latest     history.Seq // last operation that was acknowledged or is being applied; reads may show it
 	pending    pending     // operations between the two
-	broken     error       // failure that was found outside Handle
-	reply      Reply       // of current
-	lost       block.Set   // copy of rec.Lost
-	losses     int         // how often lost grew
-	damage     block.Set   // known to be unreadable, with lost
-	unreported block.Set   // lost by the batch that is being applied
-	lostIn     []lostIn    // copy of rec.LostIn
+	stable     stableAnswer
+	broken     error     // failure that was found outside Handle
+	reply      Reply     // of current
+	lost       block.Set // copy of rec.Lost
+	losses     int       // how often lost grew
+	damage     block.Set // known to be unreadable, with lost
+	unreported block.Set // lost by the batch that is being applied
+	lostIn     []lostIn  // copy of rec.LostIn
 	frozen     *frozen
 }
 

@@ -15,7 +15,8 @@ import (
 
 // write handles consecutive Apply and Copy messages as one batch.
 func (c *Core) write(conn ConnID, ms []replication.Message, reply Reply) bool {
-	early := c.canAckEarly(ms)
+	stable := wantStable(ms)
+	early := !stable && c.canAckEarly(ms)
 	if early {
 		c.checkPending()
 	} else {
@@ -50,7 +51,11 @@ func (c *Core) write(conn ConnID, ms []replication.Message, reply Reply) bool {
 		reply(c.state())
 		return false
 	}
-	ack(ms, unrepaired, reply)
+	if stable {
+		c.ackStable(next-1, reply)
+	} else {
+		ack(ms, unrepaired, reply)
+	}
 	return true
 }
 

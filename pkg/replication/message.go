@@ -191,6 +191,10 @@ const FlagSuspect = 1
 // then tells of that.
 const FlagKept = 2
 
+// FlagStable in an Apply: a flush is likely to follow, so acknowledge it when it is stable. A
+// replica may ignore it. In an Applied: all up to Seq is stable; it can come after a later one.
+const FlagStable = 1
+
 // FlagUrgent in a Turn: I/O waits for this rebuild.
 const FlagUrgent = 1
 

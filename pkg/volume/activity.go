@@ -34,9 +34,10 @@ type shared struct {
 	rec Record        // the volume's record, with the epoch of this target
 	sys quorum.System // decides how many voters are enough
 	calls
-	log     operations
-	latency interval // of hosts' writes; rebuilds adapt to it
-	waiting queues
+	log       operations
+	latency   interval // of hosts' writes; rebuilds adapt to it
+	flushRate flushRate
+	waiting   queues
 
 	out    []Action // for the driver
 	lastID uint64   // of a request to a replica
@@ -142,6 +143,7 @@ func (s *shared) commit() {
 		}
 		s.latency.add(s.now - r.at)
 		if (r.FUA || s.cfg.AlwaysDurable) && !mutant.On(mutant.FlushForgotten) {
+			s.flushRate.flushed()
 			s.waiting.flushes = append(s.waiting.flushes, r)
 		} else {
 			s.complete(r, nil)

@@ -164,6 +164,7 @@ func (c *Core) Submit(now Time, r *Request) {
 	case r.Op == OpSnapshot || r.Op == OpPrepare:
 		c.waiting.snapshots = append(c.waiting.snapshots, r)
 	case r.Op == block.OpFlush:
+		c.flushRate.flushed()
 		c.waiting.flushes = append(c.waiting.flushes, r)
 	default:
 		c.waiting.writes = append(c.waiting.writes, r)
@@ -213,7 +214,7 @@ func (c *Core) Receive(now Time, id quorum.ReplicaID, conn uint64, m replication
 	case replication.Refused:
 		p.onRefused(m)
 	case replication.Applied:
-		c.writes.applied(p, m.Seq)
+		c.writes.applied(p, m)
 	case replication.Damage:
 		c.repairs.reported(p, m)
 	default:

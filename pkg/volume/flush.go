@@ -54,6 +54,12 @@ func (f *flushes) advance() {
 	if f.phase != Serving {
 		return
 	}
+	if len(f.waiting.flushes) > 0 && f.stableAlready() {
+		for _, q := range f.waiting.flushes {
+			f.complete(q, nil)
+		}
+		f.waiting.flushes = nil
+	}
 	if len(f.waiting.flushes) > 0 && len(f.rounds) < flushDepth {
 		f.rounds = append(f.rounds, newRound(f.waiting.flushes))
 		f.waiting.flushes = nil
@@ -71,6 +77,24 @@ func (f *flushes) advance() {
 	clear(f.rounds[len(kept):])
 	f.rounds = kept
 }
+
+// stableAlready reports whether a write quorum has said that all acknowledged operations are
+// stable. Outside the lease, a newer target may have acknowledged others.
+func (f *flushes) stableAlready() bool {
+	return (f.leased() || mutant.On(mutant.StableUnleased)) && f.sys.Write(func(id quorum.ReplicaID) bool {
+		p := f.peer(id)
+		return p.state == synced && p.stable != 0 && (p.stable >= f.log.commit || mutant.On(mutant.StableBehind))
+	})
+}
+
+// flushRate is about how many flushes the host has lately sent for 1024 writes.
+type flushRate int
+
+func (r *flushRate) wrote()   { *r -= *r / 8 }
+func (r *flushRate) flushed() { *r = min(*r+1024/8, 1024) }
+
+// high reports whether stable answers save more than they cost.
+func (r *flushRate) high() bool { return *r > 400 }
 
 // anyFlushed reports whether one replica has flushed.
 func (r *round) anyFlushed() bool {

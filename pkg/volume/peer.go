@@ -65,6 +65,7 @@ type link struct {
 	pingAt    Time                // when the last ping was sent; 0: never
 	pinged    bool                // the last ping has no answer
 	lease     Time                // when the last ping was sent that has an answer
+	stable    history.Seq         // it has said that all up to here is on its disk
 	reading   int                 // reads without an answer
 	begins    bool                // Begin has no answer
 	grows     bool                // Grow has no answer
@@ -139,9 +140,13 @@ func (p *peer) stream() {
 	if p.sent == p.acked {
 		p.movedAt = p.now
 	}
+	var flags uint8
+	if p.state == synced && p.flushRate.high() {
+		flags = replication.FlagStable
+	}
 	for p.sent < p.log.last {
 		e := p.log.at(p.sent + 1)
-		p.send(replication.Message{Type: replication.Apply, Seq: e.seq, Kind: e.kind, Base: e.base, Extent: e.extent, Bufs: e.bufs})
+		p.send(replication.Message{Type: replication.Apply, Flags: flags, Seq: e.seq, Kind: e.kind, Base: e.base, Extent: e.extent, Bufs: e.bufs})
 		p.sent++
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
+	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
 )
 
@@ -95,6 +96,7 @@ func (w *writes) number(r *Request) {
 		e.kind, e.base = uint8(store.DropSnapshot), r.Base
 	}
 	r.seq = w.log.number(e)
+	w.flushRate.wrote()
 	w.slack.wrote(e.size())
 	if r.Op >= OpSnapshot {
 		w.log.snapped = r.seq
@@ -103,8 +105,12 @@ func (w *writes) number(r *Request) {
 	w.repairs.overwritten(r.Extent)
 }
 
-// applied notes that p has every operation up to seq.
-func (w *writes) applied(p *peer, seq history.Seq) {
+// applied notes that p has every operation up to that of m.
+func (w *writes) applied(p *peer, m replication.Message) {
+	seq := m.Seq
+	if m.Flags&replication.FlagStable != 0 {
+		p.stable, seq = seq, max(seq, p.acked)
+	}
 	if !p.state.streaming() || seq > p.sent || seq < p.acked {
 		p.disconnect(fmt.Sprintf("it acknowledged operation %d out of turn", seq))
 		return

@@ -126,5 +126,10 @@ const (
 	HoldIgnored  // writes go on during a hold
 	HoldOutlived // a snapshot of a group is taken after its hold has ended
 
+	// Stable answers (pkg/volume: flush.go; pkg/replica: flush.go).
+	StableUnflushed // a replica calls operations stable without a flush
+	StableBehind    // a stable answer counts for later operations too
+	StableUnleased  // stable answers complete a flush outside the lease
+
 	Count
 )

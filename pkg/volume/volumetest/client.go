@@ -3,6 +3,7 @@ package volumetest
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,8 +16,10 @@ import (
 // op is one operation of the history. If it never happened, its access has no calls.
 type op struct {
 	historytest.Access
-	size uint64      // of the volume at the first call
-	seq  history.Seq // of a write that was acknowledged
+	size  uint64        // of the volume at the first call
+	seq   history.Seq   // of a write that was acknowledged
+	epoch history.Epoch // of the target that did so
+	lost  bool          // no replica could read the block at the first call
 }
 
 // client is a host. It has several requests under way, and repeats those of a dead target at
@@ -124,7 +127,7 @@ func (c *client) start() {
 	w := c.w
 	kind := reading
 	switch {
-	case c.writes > 0 && w.chance(0.05):
+	case c.writes > 0 && w.chance(0.05), w.commits && w.chance(0.2):
 		kind = flushing
 	case c.writes > 0 && w.chance(snapshotShare):
 		kind = snapping
@@ -156,6 +159,8 @@ func (c *client) access(b, kind int) {
 	r := &volume.Request{Op: block.OpRead, Extent: block.Extent{Off: uint64(b) * blockSize, Len: blockSize}} //nolint:gosec // not negative
 	if o.Write {
 		c.fill(&o, r)
+	} else {
+		o.lost = w.rotted > 0 && w.lostEverywhere(r.Extent)
 	}
 	w.ops = append(w.ops, o)
 	c.issue(len(w.ops)-1, r)
@@ -250,7 +255,7 @@ func (c *client) completed(i int, q *volume.Request, err error) {
 		})
 		return
 	}
-	if errors.Is(err, block.ErrMedium) && (c.w.layout != nil || c.w.lostEverywhere(q.Extent)) {
+	if errors.Is(err, block.ErrMedium) && (c.w.layout != nil || c.w.lostEverywhere(q.Extent) || i >= 0 && c.w.ops[i].lost) {
 		// The remaining voters are the damaged ones, or a replica was rebuilt from a damaged one
 		// because there was no other.
 		delete(c.open, i)
@@ -272,6 +277,7 @@ func (c *client) completed(i int, q *volume.Request, err error) {
 		return
 	}
 	if i < 0 {
+		c.checkFlusher(time.Duration(c.asked[i]))
 		c.w.flushed = append(c.w.flushed, historytest.Flush{Call: time.Duration(c.asked[i]), Ret: time.Duration(c.w.now), Session: c.sessionName()})
 		delete(c.asked, i)
 		c.w.trace("client %d flushed", c.id)
@@ -279,7 +285,7 @@ func (c *client) completed(i int, q *volume.Request, err error) {
 		return
 	}
 	o := &c.w.ops[i]
-	o.Ret, o.Session, o.seq = time.Duration(c.w.now), c.sessionName(), q.Seq()
+	o.Ret, o.Session, o.seq, o.epoch = time.Duration(c.w.now), c.sessionName(), q.Seq(), c.target.core.Epoch()
 	if !o.Write {
 		c.checkTorn(o, q.Bufs[0])
 	}
@@ -287,6 +293,13 @@ func (c *client) completed(i int, q *volume.Request, err error) {
 		c.w.afterFlush()
 	}
 	c.w.trace("client %d at %s done %+v", c.id, c.target.name, *o)
+}
+
+// checkFlusher checks that the target of a flush can know all writes that it has to cover.
+func (c *client) checkFlusher(call time.Duration) {
+	if slices.ContainsFunc(c.w.ops, func(o op) bool { return o.Write && o.Ret < call && o.epoch > c.target.core.Epoch() }) {
+		c.w.fail(Durable, "%s answers a flush after a newer target has acknowledged a write", c.target.name)
+	}
 }
 
 func (c *client) checkTorn(o *op, buf []byte) {

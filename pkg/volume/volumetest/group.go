@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/cask-storage/cask/pkg/history"
@@ -37,7 +38,7 @@ func RunGroup(volumes ...Options) (complete int, broken *Broken) {
 		for _, w := range g.worlds {
 			w.runUntil(now)
 		}
-		if now%(2000*ms) == 0 {
+		if now%(400*ms) == 0 && !slices.ContainsFunc(g.worlds, func(w *world) bool { return !w.newest().alive || w.newest().core.Phase() != volume.Serving }) {
 			g.begin()
 		}
 	}

@@ -124,6 +124,7 @@ type world struct {
 	layout   *volume.Layout // nil: the volume has none
 	healing  bool           // no more faults
 	ambushes bool           // faults strike at the worst moment of a rebuild
+	commits  bool           // all hosts flush so often that they get stable answers
 	alone    *node          // the only replica with what was flushed last; see strengthen
 	calm     volume.Time    // hosts write nothing until then
 	peace    volume.Time    // no fault strikes a rebuild until then
@@ -206,6 +207,7 @@ func (w *world) setUp() {
 			w.auth.record.Voters = append(w.auth.record.Voters, n.id)
 		}
 	}
+	w.commits = w.focused("commits") || w.opt.Focus == nil && w.opt.Seed%5 == 0
 	w.setUpLayout()
 	w.setUpSize()
 	w.newTarget()

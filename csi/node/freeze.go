@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/cask-storage/cask/csi/internal/mount"
@@ -75,12 +76,16 @@ func (s *Server) thawLeft(ctx context.Context, volume string) {
 func (s *Server) thawAllLeft(ctx context.Context) {
 	for {
 		left, _ := os.ReadDir(s.frozen.dir) // it exists from the first freeze on
+		var wg sync.WaitGroup
 		for _, volume := range left {
-			if unlock, err := s.busy.Lock(ctx, volume.Name()); err == nil {
-				s.thawLeft(ctx, volume.Name())
-				unlock()
-			}
+			wg.Go(func() { // ends when the volume answers
+				if unlock, err := s.busy.Lock(ctx, volume.Name()); err == nil {
+					s.thawLeft(ctx, volume.Name())
+					unlock()
+				}
+			})
 		}
+		wg.Wait()
 		select {
 		case <-ctx.Done():
 			return

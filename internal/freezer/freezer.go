@@ -1,10 +1,10 @@
 // Package freezer is a node's part in a snapshot: it freezes the file system when the target
 // asks for it, and thaws it when the snapshot has ended. authority/kube has the steps.
 //
-//	what fails                      what happens
-//	------------------------------  -----------------------------------------------
-//	the freeze, or this process     the snapshot is taken without it
-//	the target, or the API server   the file system is thawed after 10 seconds
+//	what fails                        what happens
+//	--------------------------------  ------------------------------------------
+//	the freeze, or this process       the snapshot is taken without it
+//	the target, or the API server     the file system is thawed after 10 seconds
 //	this process, while it is frozen  the next one thaws it (csi/node)
 //
 // # Concurrency
@@ -42,8 +42,10 @@ type Freezer struct {
 
 // Start runs until ctx ends, and returns when everything is thawed.
 func (f Freezer) Start(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	for {
-		if err := f.follow(ctx); err != nil && ctx.Err() == nil {
+		if err := f.follow(ctx, &wg); err != nil && ctx.Err() == nil {
 			f.Log.Warn("no file system is frozen for a snapshot until the API server answers", "err", err)
 		}
 		select {
@@ -58,14 +60,12 @@ func (f Freezer) Start(ctx context.Context) error {
 var errTaken = errors.New("the snapshot is taken")
 
 // follow returns when the watch ends. A watch without a version begins with all that exists.
-func (f Freezer) follow(ctx context.Context) error {
+func (f Freezer) follow(ctx context.Context, wg *sync.WaitGroup) error {
 	w, err := f.Client.Watch(ctx, &v1alpha1.SnapshotList{}, client.MatchingLabels{v1alpha1.LabelFreeze: v1alpha1.NodeLabel(f.Node)})
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, w.Stop)()
-	var wg sync.WaitGroup
-	defer wg.Wait()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	underWay := map[types.UID]context.CancelCauseFunc{}

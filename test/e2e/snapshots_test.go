@@ -150,6 +150,7 @@ func TestSnapshots(t *testing.T) {
 // TestRollback: a frozen snapshot has what was never synced. Two nodes read it at once, and the
 // volume goes back to it when no pod uses it.
 func TestRollback(t *testing.T) {
+	t.Parallel()
 	ns := namespace(t)
 	class(t, ns, single)
 	using(t, ns, "app", "", pvc{name: "data"})
@@ -159,6 +160,10 @@ func TestRollback(t *testing.T) {
 	sh(t, ns, "app", "echo new > /data/f; head -c 9000000 /dev/urandom > /data/more")
 	pluginSays(t, ns, "rollback data one", "--yes")
 	pluginSays(t, ns, "rollback data one --yes", "in use")
+	_, err := try("", "patch", "volumes.cask.storage", volumeOf(t, ns), "--subresource=status", "--type=merge", "-p", `{"status":{"rollback":{"snapshot":"s","uid":"u"}}}`)
+	if !strings.Contains(fmt.Sprint(err), "cannot be in use during a rollback") {
+		t.Errorf("the API server accepts a rollback under a pod: %v", err)
+	}
 	kubectl(t, "-n", ns, "delete", "pod/app")
 	for _, node := range nodes(t)[:2] {
 		using(t, ns, node, node, pvc{name: "shared", access: "ReadOnlyMany", source: fromSnapshot("one")})
@@ -188,4 +193,29 @@ func TestPolicy(t *testing.T) {
 	gone(t, 4*time.Minute, "-n", ns, "volumesnapshot/"+first[0], "volumegroupsnapshot/"+first[1])
 	kubectl(t, "-n", ns, "delete", "protectionpolicies", "--all")
 	says(t, time.Minute, []string{"each-", "all-"}, "-n", ns, "get", "volumesnapshots,volumegroupsnapshots")
+}
+
+// TestSnapshotWithoutRoom: a pool that has promised all its space refuses a snapshot, and the volume
+// goes on. The snapshot is taken when the pool may promise more.
+func TestSnapshotWithoutRoom(t *testing.T) {
+	long(t)
+	ns := namespace(t)
+	class(t, ns, single)
+	using(t, ns, "app", "", pvc{name: "data"})
+	reserve := func(percent int) {
+		kubectl(t, "patch", "storagepool", "default", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"reservePercent":%d}}`, percent))
+	}
+	defer reserve(10)
+	reserve(90)
+	time.Sleep(20 * time.Second)
+	if left := kubectl(t, "get", "storagepool", "default", "-o", "jsonpath={.status.available}"); left != "0" {
+		t.Skipf("the disk is nearly empty: %s can still be promised", left)
+	}
+	request := fmt.Sprintf(oneSnapshot, "one", ns, "cask")
+	apply(t, request)
+	says(t, time.Minute, []string{"NoRoom"}, "-n", ns, "get", "volumesnapshot", "one", "-o", "jsonpath={.status.error.message}")
+	t.Log(kubectl(t, "-n", ns, "get", "volumesnapshot", "one", "-o", "jsonpath={.status.error.message}"))
+	sh(t, ns, "app", "echo on > /data/f; sync -f /data")
+	reserve(10)
+	take(t, request)
 }

@@ -2785,6 +2785,8 @@ spec:
       - args:
         - --csi-address=/csi/csi.sock
         - --timeout=60s
+        - --kube-api-qps=50
+        - --kube-api-burst=100
         - --feature-gates=CSIVolumeGroupSnapshot=$(GROUP_SNAPSHOTS)
         envFrom:
         - configMapRef:

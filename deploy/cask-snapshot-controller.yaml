@@ -3170,6 +3170,8 @@ spec:
       containers:
       - args:
         - --feature-gates=CSIVolumeGroupSnapshot=true
+        - --kube-api-qps=50
+        - --kube-api-burst=100
         image: localhost/csi-snapshot-controller:dev
         name: snapshot-controller
         resources:

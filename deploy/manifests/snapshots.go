@@ -17,6 +17,9 @@ const (
 	groupsGate    = "--feature-gates=CSIVolumeGroupSnapshot="
 )
 
+// snapshotRate replaces the default of 5 calls a second. With that, each group of two takes six seconds.
+var snapshotRate = []string{arg("kube-api-qps", 50), arg("kube-api-burst", 100)}
+
 // SnapshotController is Kubernetes' controller of VolumeSnapshots, with its kinds. A cluster
 // needs one, whatever drivers it has. Many distributions contain it, so it is a manifest of
 // its own, and in the chart behind snapshotController.enabled.
@@ -27,7 +30,7 @@ func (p Params) SnapshotController(g Generated) []client.Object {
 		SecurityContext:    nonRoot(),
 		Containers: []corev1.Container{{
 			Name: "snapshot-controller", Image: p.SnapshotControllerImage, Resources: p.resources("csiSidecars"), SecurityContext: confined(),
-			Args: []string{groupsGate + "true"},
+			Args: append([]string{groupsGate + "true"}, snapshotRate...),
 		}},
 	})
 	role := clusterRole(saSnapshots, snapshotControllerRules())
@@ -72,7 +75,7 @@ func (p Params) snapshotterDefaults() client.Object {
 
 // withGroups has csi-snapshotter follow that variable.
 func (p Params) withGroups(c corev1.Container) corev1.Container {
-	c.Args = append(c.Args, groupsGate+"$(GROUP_SNAPSHOTS)")
+	c.Args = slices.Concat(c.Args, snapshotRate, []string{groupsGate + "$(GROUP_SNAPSHOTS)"})
 	c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: p.snapshotterDefaults().GetName()}}}}
 	return c
 }

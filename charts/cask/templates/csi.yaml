@@ -156,6 +156,8 @@ spec:
       - args:
         - --csi-address=/csi/csi.sock
         - --timeout=60s
+        - --kube-api-qps=50
+        - --kube-api-burst=100
         - --feature-gates=CSIVolumeGroupSnapshot={{ if or (.Values.snapshotController).enabled (.Values.groupSnapshots).enabled }}true{{ else }}$(GROUP_SNAPSHOTS){{ end }}
         envFrom:
         - configMapRef:

@@ -3203,6 +3203,8 @@ spec:
       containers:
       - args:
         - --feature-gates=CSIVolumeGroupSnapshot=true
+        - --kube-api-qps=50
+        - --kube-api-burst=100
         image: '{{ include "cask.registry" (list . (or .Values.snapshotControllerImage (replace "csi-provisioner" "csi-snapshot-controller" .Values.provisionerImage))) }}'
         {{- with .Values.imagePullPolicy }}
         imagePullPolicy: {{ . }}

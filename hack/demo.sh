@@ -57,6 +57,13 @@ describe() {
 
 manifest() { sed "s|localhost/|$PREFIX|g" "$@"; }
 
+# pool prints the StoragePool. The lab shares a disk that may have less than the usual reserve free.
+pool() {
+  local change='{"spec": {"reservePercent": 1}}'
+  [ "${CLUSTER:-lab}" != existing ] || change='{}'
+  kubectl patch --local -f deploy/examples/storagepool.yaml --type merge -p "$change" -o yaml
+}
+
 volume() { kubectl -n $EXAMPLE get pvc postgres -o jsonpath='{.spec.volumeName}'; }
 database_node() { kubectl -n $EXAMPLE get pod postgres-0 -o jsonpath='{.spec.nodeName}'; }
 client() { timeout 60 kubectl -n $EXAMPLE exec client -c ledger -- "$@"; }
@@ -107,7 +114,7 @@ install_cask() {
   kubectl -n cask-system rollout status deployment/cask-operator --timeout 120s
   kubectl -n cask-system rollout status deployment/cask-csi-controller --timeout 120s
   stage "4. a StoragePool on a folder of every node" "kubectl describe storagepool default"
-  kubectl apply -f deploy/examples/storagepool.yaml
+  pool | kubectl apply -f -
   await 90 pool_ready
   kubectl get storagepools
 }

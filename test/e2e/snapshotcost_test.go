@@ -18,9 +18,10 @@ func TestSnapshotCost(t *testing.T) {
 	if *measured == 0 {
 		t.Skip("make measure-snapshots")
 	}
-	t.Run("pauses", pauses)
 	t.Run("rates", rates)
 	t.Run("restore", restore)
+	t.Run("buffered", func(t *testing.T) { pauses(t, "buffered") })
+	t.Run("mixed", func(t *testing.T) { pauses(t, "buffered", "synced") })
 }
 
 // timedWriter appends to a file every 5 ms, and notes the start and the length of each write in µs.
@@ -28,11 +29,11 @@ const timedWriter = `exec 3>>/data/$0 4<> <(:); while :; do
 	a=${EPOCHREALTIME/./}; printf %4000s >&3; echo $a $((${EPOCHREALTIME/./} - a)); read -t .005 -u 4; done >/tmp/$0`
 
 // pauses finds the longest write during each snapshot.
-func pauses(t *testing.T) {
+func pauses(t *testing.T, writers ...string) {
 	ns := namespace(t)
 	class(t, ns, nil)
 	using(t, ns, "app", "", pvc{name: "data", size: "4Gi"}, pvc{name: "log"})
-	sh(t, ns, "app", "touch /data/synced; chattr +S /data/synced; for f in buffered synced; do bash -c '"+timedWriter+"' $f >/dev/null 2>&1 & done")
+	sh(t, ns, "app", "touch /data/synced; chattr +S /data/synced; for f in "+strings.Join(writers, " ")+"; do bash -c '"+timedWriter+"' $f >/dev/null 2>&1 & done")
 	for _, of := range []string{unfrozen(t), "cask"} {
 		for kind, request := range map[string]string{"snapshot": oneSnapshot, "group": oneGroup} {
 			borders := []int64{time.Now().UnixMicro()}
@@ -40,14 +41,14 @@ func pauses(t *testing.T) {
 				take(t, fmt.Sprintf(request, fmt.Sprint(of, n), ns, of))
 				borders = append(borders, time.Now().UnixMicro())
 			}
-			for _, file := range []string{"buffered", "synced"} {
+			for _, file := range writers {
 				ms := longest(sh(t, ns, "app", "cat /tmp/"+file), borders)
 				t.Logf("%s of class %s, %s writes: p50 %d ms, p99 %d ms, longest %d ms", kind, of, file, ms[len(ms)/2], ms[(len(ms)-1)*99/100], ms[len(ms)-1])
 			}
 		}
 	}
 	kubectl(t, "-n", ns, "delete", "pods,volumegroupsnapshots,volumesnapshots", "--all", "--wait=false")
-	gone(t, 20*time.Minute, "-n", ns, "volumesnapshots")
+	gone(t, 20*time.Minute, "snapshots.cask.storage", "-l", "cask.storage/volume="+volumeOf(t, ns))
 }
 
 // longest returns the longest write between each two borders, in ms, sorted.
@@ -107,5 +108,7 @@ func restore(t *testing.T) {
 		}
 		volume := kubectl(t, "-n", ns, "get", "pvc", name, "-o", "jsonpath={.spec.volumeName}")
 		t.Logf("%s: usable after %v; not copied: %s", access, took, kubectl(t, "get", "volumes.cask.storage", volume, "-o", "jsonpath={.status.source.remaining}"))
+		kubectl(t, "-n", ns, "delete", "pod/"+name, "pvc/"+name)
+		gone(t, time.Minute, "volumes.cask.storage", volume)
 	}
 }

@@ -202,11 +202,12 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 	ns := namespace(t)
 	class(t, ns, single)
 	using(t, ns, "app", "", pvc{name: "data"})
-	reserve := func(percent int) {
-		kubectl(t, "patch", "storagepool", "default", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"reservePercent":%d}}`, percent))
+	reserve := func(percent string) {
+		kubectl(t, "patch", "storagepool", "default", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"reservePercent":%s}}`, percent))
 	}
-	defer reserve(10)
-	reserve(90)
+	usual := kubectl(t, "get", "storagepool", "default", "-o", "jsonpath={.spec.reservePercent}")
+	defer reserve(usual)
+	reserve("90")
 	time.Sleep(20 * time.Second)
 	if left := kubectl(t, "get", "storagepool", "default", "-o", "jsonpath={.status.available}"); left != "0" {
 		t.Skipf("the disk is nearly empty: %s can still be promised", left)
@@ -216,6 +217,6 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 	says(t, time.Minute, []string{"NoRoom"}, "-n", ns, "get", "volumesnapshot", "one", "-o", "jsonpath={.status.error.message}")
 	t.Log(kubectl(t, "-n", ns, "get", "volumesnapshot", "one", "-o", "jsonpath={.status.error.message}"))
 	sh(t, ns, "app", "echo on > /data/f; sync -f /data")
-	reserve(10)
+	reserve(usual)
 	take(t, request)
 }

@@ -21,6 +21,7 @@ var (
 	programs  = flag.String("programs", "", "folder that `hack/lab/build.sh suite` prints")
 	logs      = flag.String("logs", "", "folder for ginkgo's output and report; a temporary one by default")
 	processes = flag.String("processes", "4", "tests that run at once")
+	focus     = flag.String("focus", ".", "regular expression for the tests of TestAll")
 )
 
 // subset is what catches most in a few minutes: regular expressions, of which each
@@ -76,7 +77,7 @@ func TestSubset(t *testing.T) {
 }
 
 // TestAll is the whole suite.
-func TestAll(t *testing.T) { runSuite(t) }
+func TestAll(t *testing.T) { runSuite(t, "--focus", *focus) }
 
 // runSuite has ginkgo run the tests that its arguments choose, and reports them.
 func runSuite(t *testing.T, choice ...string) []spec {

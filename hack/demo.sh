@@ -94,6 +94,7 @@ build() {
 start_cluster() {
   [ "${CLUSTER:-lab}" = existing ] && return
   stage "2. a Kubernetes of three nodes on this machine" "$LAB_DIR/log and $LAB_DIR/nodes/*/log"
+  $LAB sweep
   if [ -e "$LAB_DIR/owner" ]; then
     note "there is one already: using it"
     $LAB revive

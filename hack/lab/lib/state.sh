@@ -37,6 +37,16 @@ end() {
 
 gone() { ! recall "$1"; }
 
+# dead: a lab is there, but none of its processes runs, as after a reboot. One that is
+# still compiling has no control.pid yet.
+dead() {
+  local file
+  [ -e "$DIR/control.pid" ] || return 1
+  for file in "$DIR"/*.pid "$DIR"/nodes/*/pid; do
+    gone "$file" >/dev/null || return 1
+  done
+}
+
 # claim makes this checkout the lab's owner, or says whose it is.
 claim() {
   [ -e "$DIR/owner" ] && die "a lab is already up in $DIR, started from $(cat "$DIR/owner");" \

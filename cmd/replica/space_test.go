@@ -42,6 +42,9 @@ func TestSnapshotsHaveRoom(t *testing.T) {
 	}
 	used := func() uint64 {
 		t.Helper()
+		if err := s.SetMeta(nil); err != nil { // waits for a TXG: only what is synced counts as used
+			t.Fatal(err)
+		}
 		space, err := s.(store.Sized).Space()
 		if err != nil {
 			t.Fatal(err)
@@ -74,10 +77,8 @@ func TestSnapshotsHaveRoom(t *testing.T) {
 		apply(store.Op{Kind: store.DropSnapshot, Base: x})
 	}
 	left := used()
-	for deadline := time.Now().Add(time.Minute); left > size+size/4 && time.Now().Before(deadline); left = used() { // ZFS frees it in the background
-		if err := s.SetMeta(nil); err != nil {
-			t.Fatal(err)
-		}
+	for deadline := time.Now().Add(time.Minute); left > size+size/4 && time.Now().Before(deadline); { // ZFS frees it in the background
+		left = used()
 	}
 	if full < rounds*size || left > size+size/4 {
 		t.Errorf("%d MiB were used with the snapshots, %d MiB without them", full>>20, left>>20)

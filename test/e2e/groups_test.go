@@ -87,7 +87,8 @@ func TestSnapshotFaults(t *testing.T) {
 	} {
 		sh(t, ns, "app", "echo "+name+" | tee /data/f /log/f; sync -f /data /log")
 		clone := pvc{name: name, class: ns + "-copies", source: "{kind: PersistentVolumeClaim, name: data}"}
-		one, group := fmt.Sprintf(oneSnapshot, name, ns, "cask"), fmt.Sprintf(oneGroup, name, ns, "cask")
+		// The names differ because of a fault in the snapshot controller; see docs/snapshots.md.
+		one, group := fmt.Sprintf(oneSnapshot, name+"-alone", ns, "cask"), fmt.Sprintf(oneGroup, name, ns, "cask")
 		apply(t, clone.in(ns)+one+"\n---\n"+group)
 		fault()
 		take(t, one)

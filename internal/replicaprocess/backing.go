@@ -5,10 +5,12 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/cask-storage/cask/internal/backend"
 	"github.com/cask-storage/cask/pkg/ioc"
 	"github.com/cask-storage/cask/pkg/replica"
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/zvol"
+	"github.com/cask-storage/cask/pkg/vhostuser"
 )
 
 // back sets what keeps the replica's volume.
@@ -48,6 +50,15 @@ func (c Config) engine(ctx context.Context) (ioc.Engine, error) {
 		return nil, err
 	}
 	return ioc.OpenFile(ctx, ioc.FileConfig{Dir: dir, Pool: "local", Node: "local", FirstUse: true, Limits: ioc.DefaultLimits, Log: c.Log})
+}
+
+// BackEnd returns the vhost-user back end that a path of OpenStore and CreateStore stands
+// for, or nil when it is a file.
+func (c Config) BackEnd(life context.Context, path string) vhostuser.Source {
+	if place, _ := filepath.Abs(c.Place); path != place {
+		return nil
+	}
+	return backend.Source{Life: life, Engine: ioc.Client{Socket: filepath.Join(c.Place, ioc.SocketName)}, Name: replica.ExtentName(c.Identity)}
 }
 
 // zvols is a Backing on the ZFS of the node's kernel. The volume takes the space that it

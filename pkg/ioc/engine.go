@@ -37,7 +37,26 @@ type Extent struct {
 	Allocated uint64    `json:"allocated"` // bytes the file system spent on it
 	Created   time.Time `json:"created"`
 	Fault     Code      `json:"fault,omitempty"` // in List only: why Open would fail
+	Access    Access    `json:"access,omitzero"`
 }
+
+// Access says what the descriptor of Private.Handle is.
+type Access struct {
+	// Protocol is empty for a file. Otherwise the descriptor is a socket that is connected
+	// to a back end, and each new one ends the one before it.
+	Protocol  string `json:"protocol,omitempty"`
+	BlockSize uint32 `json:"blockSize,omitempty"` // bytes
+	Durable   bool   `json:"durable,omitempty"`   // writes need no flush
+	Poll      bool   `json:"poll,omitempty"`      // the replica is to poll while it is busy
+	// Generation changes when writes that were not flushed may have been lost.
+	Generation string `json:"generation,omitempty"`
+}
+
+// The protocols of Access.
+const (
+	VhostUserBlk  = "vhost-user-blk"
+	VhostUserSCSI = "vhost-user-scsi"
+)
 
 // Status is the state of a pool directory, in bytes.
 type Status struct {

@@ -35,6 +35,8 @@ type FileConfig struct {
 	ExpectID string
 	// FirstUse allows an empty directory to be made into a pool.
 	FirstUse bool
+	// NewID is the pool ID that it gets then. Empty: a random one.
+	NewID string
 	// Owner is given the extents; nil leaves them to this process's user.
 	Owner  *Owner
 	Limits Limits

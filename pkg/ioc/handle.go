@@ -23,6 +23,12 @@ type Private interface {
 	Place(ctx context.Context, name string) (dir string, err error)
 }
 
+// PrivateEngine is an Engine for such replicas.
+type PrivateEngine interface {
+	Engine
+	Private
+}
+
 var (
 	_ Private = (*FileEngine)(nil)
 	_ Private = (*Gate)(nil)

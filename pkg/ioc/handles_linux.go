@@ -11,7 +11,8 @@ import (
 
 // Handles is the Engine of a replica that sees its place instead of the pool
 // directory: the path that Open and Create return leads, from HandlesDir, to a
-// descriptor that Handles keeps open. It is the same path each time.
+// descriptor that Handles keeps open. It is the same path each time. For an
+// extent that has a back end, the path leads to the place.
 type Handles struct {
 	Client
 
@@ -26,6 +27,12 @@ var _ Engine = (*Handles)(nil)
 
 // Open implements Engine.
 func (h *Handles) Open(ctx context.Context, name string) (Extent, error) {
+	if x, err := h.Client.Open(ctx, name); err != nil {
+		return Extent{}, err
+	} else if x.Access.Protocol != "" { // a handle would disconnect a process that still uses it
+		x.Path, err = filepath.Abs(filepath.Dir(h.Socket))
+		return x, err
+	}
 	x, f, err := h.Client.Handle(ctx, name)
 	if err != nil {
 		return Extent{}, err

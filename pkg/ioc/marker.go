@@ -1,6 +1,7 @@
 package ioc
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -83,7 +84,7 @@ func (e *FileEngine) firstUse() error {
 		return ioError("pool directory "+e.cfg.Dir, "cannot let the replicas' group in", err)
 	}
 	m := marker{
-		Format: markerFormat, Version: formatVersion, PoolID: newUUID(),
+		Format: markerFormat, Version: formatVersion, PoolID: cmp.Or(e.cfg.NewID, newUUID()),
 		Pool: e.cfg.Pool, Node: e.cfg.Node, Created: time.Now().UTC().Truncate(time.Second),
 	}
 	if err := replaceFile(e.dir, fileNames{tmp: markerTmp, final: markerName}, encode(m)); err != nil {

@@ -104,3 +104,6 @@ func Staying() int {
 	defer staying.mu.Unlock()
 	return len(staying.held)
 }
+
+// SetBackEndWait is for connections that are lost later.
+func SetBackEndWait(d time.Duration) { backEndWait = d }

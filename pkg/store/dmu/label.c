@@ -2,7 +2,6 @@
 
 /* ZFS's labels, read before the pool is imported. */
 #include "volume.h"
-#include <sys/stat.h>
 
 #define	LABEL_SIZE	(256ULL << 10)
 #define	LABEL_NVLIST	(16ULL << 10)		/* offset in the label */
@@ -16,7 +15,7 @@
 
 /* The first of the four labels that can be read. */
 static int
-scan_labels(int fd, uint64_t size, char *buf, nvlist_t **label)
+scan_labels(const char *path, uint64_t size, char *buf, nvlist_t **label)
 {
 	uint64_t end = P2ALIGN(size, LABEL_SIZE);
 	uint64_t at[] = { 0, LABEL_SIZE, end - 2 * LABEL_SIZE,
@@ -26,7 +25,7 @@ scan_labels(int fd, uint64_t size, char *buf, nvlist_t **label)
 	if (size < 4 * LABEL_SIZE)
 		return (ENOENT);
 	for (int i = 0; i < 4; i++) {
-		int e = file_read(fd, buf, LABEL_PHYS, at[i] + LABEL_NVLIST);
+		int e = file_read(path, buf, LABEL_PHYS, at[i] + LABEL_NVLIST);
 		if (e != 0)
 			none = e;
 		if (e != 0 || all_zero(buf, LABEL_PHYS))
@@ -46,16 +45,12 @@ scan_labels(int fd, uint64_t size, char *buf, nvlist_t **label)
 int
 label_read(const char *path, nvlist_t **label)
 {
-	struct stat st;
+	uint64_t size;
 	char *buf = malloc(LABEL_PHYS);
-	int e, fd = open64(path, O_RDONLY | O_CLOEXEC);
+	int e = buf == NULL ? ENOMEM : file_size(path, &size);
 
-	if (fd < 0 || buf == NULL || fstat(fd, &st) != 0)
-		e = errno;
-	else
-		e = scan_labels(fd, st.st_size, buf, label);
-	if (fd >= 0)
-		(void) close(fd);
+	if (e == 0)
+		e = scan_labels(path, size, buf, label);
 	free(buf);
 	return (e);
 }

@@ -9,8 +9,6 @@ import "C"
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -48,7 +46,7 @@ func Create(o Options) (*Store, error) {
 	if err := o.checkCreate(); err != nil {
 		return nil, err
 	}
-	lock, err := lockExtent(o.Path)
+	lock, err := lockExtent(o)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +55,7 @@ func Create(o Options) (*Store, error) {
 
 // begin creates or opens the volume on a locked extent. When ZFS suspends the pool meanwhile,
 // it uses the extent and the names until the process ends, so they are not released.
-func begin(o Options, lock *os.File, how func(Options, cStrings, *os.File) (*Store, error)) (*Store, error) {
+func begin(o Options, lock medium, how func(Options, cStrings, medium) (*Store, error)) (*Store, error) {
 	if err := watchCalls(); err != nil {
 		return nil, errors.Join(fmt.Errorf("extent %s: %w", o.Path, err), lock.Close())
 	}
@@ -107,41 +105,22 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockExtent(o.Path)
+	lock, err := lockExtent(o)
 	if err != nil {
 		return nil, err
 	}
 	return begin(o, lock, open)
 }
 
-// lockExtent opens the extent, and locks it against other processes.
-func lockExtent(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("extent %s: %w", path, store.ErrNotFound)
-	}
+func create(o Options, c cStrings, lock medium) (*Store, error) {
+	size, err := lock.size()
 	if err != nil {
-		return nil, fmt.Errorf("extent: %w: %w", store.ErrIO, err)
+		return nil, err
 	}
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = store.ErrInUse
+	if size < MinExtent {
+		return nil, fmt.Errorf("extent %s has %d bytes, at least %d are needed: %w", o.Path, size, MinExtent, store.ErrNoSpace)
 	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("lock extent %s: %w", path, err), f.Close())
-	}
-	return f, nil
-}
-
-func create(o Options, c cStrings, lock *os.File) (*Store, error) {
-	st, err := lock.Stat()
-	if err != nil {
-		return nil, fmt.Errorf("extent: %w: %w", store.ErrIO, err)
-	}
-	if st.Size() < MinExtent {
-		return nil, fmt.Errorf("extent %s has %d bytes, at least %d are needed: %w", o.Path, st.Size(), MinExtent, store.ErrNoSpace)
-	}
-	if err := wipe(o, lock, st.Size()); err != nil {
+	if err := wipe(o, c, size); err != nil {
 		return nil, err
 	}
 	if e := initialize(o); e != 0 {
@@ -157,7 +136,7 @@ func create(o Options, c cStrings, lock *os.File) (*Store, error) {
 }
 
 // wipe overwrites the labels of an unfinished volume with zeroes.
-func wipe(o Options, lock *os.File, size int64) error {
+func wipe(o Options, c cStrings, size uint64) error {
 	l, err := readLabel(o.Path)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
@@ -169,16 +148,15 @@ func wipe(o Options, lock *os.File, size int64) error {
 		return fmt.Errorf("extent %s holds pool %q (%q) already, open or delete it: %w", o.Path, l.pool, l.comment, store.ErrInUse)
 	}
 	const ends = 1 << 20
-	zero := make([]byte, ends)
-	for _, off := range []int64{0, size - ends} {
-		if _, err := lock.WriteAt(zero, off); err != nil {
-			return fmt.Errorf("wipe extent: %w: %w", store.ErrIO, err)
+	for _, off := range []uint64{0, size - ends} {
+		if e := C.cask_zero(c.path, C.uint64_t(off), ends); e != 0 {
+			return failed("wipe", o.Path, e)
 		}
 	}
 	return nil
 }
 
-func open(o Options, c cStrings, lock *os.File) (*Store, error) {
+func open(o Options, c cStrings, lock medium) (*Store, error) {
 	l, err := readLabel(o.Path)
 	if err != nil {
 		return nil, err
@@ -211,20 +189,20 @@ func failedOpen(what, path string, c cStrings, e C.int) error {
 // errMetadata is why an extent does not open although its file can be read and written.
 var errMetadata = fmt.Errorf("what an open needs (metadata, the log) cannot be read or is rotten, in all of its copies; rebuild the replica: %w", store.ErrCorrupt)
 
-func checkLabel(o Options, l label, lock *os.File) error {
+func checkLabel(o Options, l label, lock medium) error {
 	if !l.finished() {
 		return fmt.Errorf("extent %s holds pool %q without a finished volume: %w", o.Path, l.pool, store.ErrNotFound)
 	}
 	if l.comment != comment {
 		return fmt.Errorf("extent %s holds a %q, this program knows %q: %w", o.Path, l.comment, comment, store.ErrFormat)
 	}
-	st, err := lock.Stat()
+	size, err := lock.size()
 	if err != nil {
-		return fmt.Errorf("extent: %w: %w", store.ErrIO, err)
+		return err
 	}
-	if uint64(st.Size()) < l.bytes {
+	if size < l.bytes {
 		return fmt.Errorf("extent %s has %d bytes, its pool needs %d: restore the file or rebuild the replica: %w",
-			o.Path, st.Size(), l.bytes, store.ErrTruncated)
+			o.Path, size, l.bytes, store.ErrTruncated)
 	}
 	return nil
 }
@@ -245,7 +223,7 @@ func readLabel(path string) (label, error) {
 }
 
 // openVolume opens the dataset of an imported pool.
-func openVolume(o Options, c cStrings, lock *os.File) (*Store, error) {
+func openVolume(o Options, c cStrings, lock medium) (*Store, error) {
 	var vol *C.cask_vol
 	e := unlessSuspended(func() C.int {
 		var v *C.cask_vol

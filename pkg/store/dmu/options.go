@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
+	"github.com/cask-storage/cask/pkg/vhostuser"
 )
 
 // The bounds and defaults of Options.
@@ -37,6 +38,9 @@ type Options struct {
 	// Idle is how long a store is not used before it gives its cache back; DefaultIdle
 	// when 0.
 	Idle time.Duration
+	// VhostUser has the extent, if it is set. Path then is a file or directory that all users
+	// of this extent lock.
+	VhostUser vhostuser.Source
 }
 
 // compressions are those of Options, in the order of C's numbers (shim.h).

@@ -40,8 +40,9 @@ int file_flush(const char *path);
 int file_flush_error(const char *path);
 /* The extent is opened again: earlier errors do not count. */
 void file_forget_errors(const char *path);
-/* Read len bytes. Returns an errno. */
-int file_read(int fd, void *buf, size_t len, uint64_t off);
+/* For extents whose pool need not be open. They return an errno. */
+int file_size(const char *path, uint64_t *size);
+int file_read(const char *path, void *buf, size_t len, uint64_t off);
 
 /*
  * Once in each TXG, let the log begin at the lowest free block of its metaslab

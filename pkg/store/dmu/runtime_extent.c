@@ -6,6 +6,7 @@
  */
 #include "runtime_impl.h"
 #include <fcntl.h>
+#include <sys/stat.h>
 
 /*
  * What is remembered of a path while the process runs. There is one per pool.
@@ -16,6 +17,7 @@ typedef struct path {
 	int failed[IO_FLUSH + 1];	/* first errno of a kind; atomic */
 	int direct;		/* O_DIRECT when it was opened last */
 	int fd;			/* -1 while it is closed; atomic */
+	cask_vhost *vhost;	/* not NULL: the path is only a name */
 } path_t;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -38,6 +40,12 @@ path_of(const char *name)
 	}
 	(void) pthread_mutex_unlock(&lock);
 	return (p);
+}
+
+void
+cask_vhost_name(const char *path, cask_vhost *v)
+{
+	path_of(path)->vhost = v;
 }
 
 static int
@@ -123,9 +131,10 @@ open_file(extent_t *x, const char *path, int writable)
 int
 extent_open(extent_t *x, const char *path, int writable)
 {
-	int e = open_file(x, path, writable);
-
 	x->path = path_of(path);
+	x->vhost = x->path->vhost;
+	x->fd = -1;
+	int e = x->vhost != NULL ? 0 : open_file(x, path, writable);
 	x->path->direct = x->direct;
 	__atomic_store_n(&x->path->fd, x->fd, __ATOMIC_RELEASE);
 	return (e);
@@ -143,7 +152,7 @@ int
 file_flush(const char *path)
 {
 	path_t *p = path_of(path);
-	io_t io = { .kind = IO_FLUSH,
+	io_t io = { .kind = IO_FLUSH, .vhost = p->vhost,
 	    .fd = __atomic_load_n(&p->fd, __ATOMIC_ACQUIRE) };
 
 	journal_begin(&io);
@@ -157,22 +166,77 @@ file_flush(const char *path)
 }
 
 int
-file_read(int fd, void *buf, size_t len, uint64_t off)
+extent_size(const extent_t *x, uint64_t *size)
 {
-	io_t io = { .kind = IO_READ, .fd = fd, .off = off, .len = len };
-	int e = fault_sector(&io);
+	struct stat64 st;
 
-	for (char *p = buf; e == 0 && len > 0; ) {
-		ssize_t n = pread64(fd, p, len, off);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return (n < 0 ? errno : EIO);
-		p += n;
-		len -= n;
-		off += n;
+	if (x->vhost == NULL && fstat64(x->fd, &st) != 0)
+		return (errno);
+	*size = x->vhost != NULL ? vhost_size(x->vhost) : st.st_size;
+	return (0);
+}
+
+int
+file_size(const char *path, uint64_t *size)
+{
+	cask_vhost *v = path_of(path)->vhost;
+	struct stat64 st;
+
+	if (v == NULL && stat64(path, &st) != 0)
+		return (errno);
+	*size = v != NULL ? vhost_size(v) : st.st_size;
+	return (0);
+}
+
+static int
+transfer(const char *path, io_kind_t kind, struct iovec part, uint64_t off)
+{
+	io_t io = { .kind = kind, .fd = -1, .vhost = path_of(path)->vhost,
+	    .off = off, .len = part.iov_len, .iov = &part, .parts = 1 };
+	int how = O_CLOEXEC | (kind == IO_READ ? O_RDONLY : O_WRONLY);
+
+	if (io.vhost == NULL && (io.fd = open64(path, how)) < 0)
+		return (errno);
+	int e = fault_sector(&io);
+	while (e == 0 && part.iov_len > 0) {
+		int n = io_call(&io);
+		if (n <= 0) {
+			e = n < 0 ? -n : EIO;
+			break;
+		}
+		part.iov_base = (char *)part.iov_base + n;
+		part.iov_len -= n;
+		io.off += n;
 	}
+	if (io.fd >= 0)
+		(void) close(io.fd);
 	return (e);
+}
+
+int
+file_read(const char *path, void *buf, size_t len, uint64_t off)
+{
+	return (transfer(path, IO_READ, (struct iovec){ buf, len }, off));
+}
+
+int
+cask_zero(const char *path, uint64_t off, size_t len)
+{
+	void *p = calloc(1, len);
+	int e = p == NULL ? ENOMEM :
+	    transfer(path, IO_WRITE, (struct iovec){ p, len }, off);
+
+	free(p);
+	return (e);
+}
+
+static void
+discard(cask_vhost *v, uint64_t off, uint64_t end)
+{
+	for (; off < end; off += VIRTIO_DISCARD) {
+		(void) vhost_call(&(io_t){ .kind = IO_DISCARD, .vhost = v,
+		    .off = off, .len = MIN(end - off, VIRTIO_DISCARD) });
+	}
 }
 
 /*
@@ -192,6 +256,9 @@ extent_punch(const extent_t *x, uint64_t off, uint64_t len)
 	if (fault_trims())
 		return;
 	io_began();
-	(void) fallocate64(x->fd, mode, off, len);
+	if (x->vhost != NULL)
+		discard(x->vhost, off, off + len);
+	else
+		(void) fallocate64(x->fd, mode, off, len);
 	io_ended();
 }

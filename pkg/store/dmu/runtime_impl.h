@@ -77,12 +77,14 @@ void inline_log_hand_over(void);
 /* Does this thread run a task that writes the log? */
 int inline_writes_log(void);
 
-typedef enum { IO_READ, IO_WRITE, IO_FLUSH } io_kind_t;
+typedef enum { IO_READ, IO_WRITE, IO_FLUSH, IO_DISCARD } io_kind_t;
 
 /* One request to a file; done is called once, on any thread. */
 typedef struct io {
 	io_kind_t kind;
 	int fd;
+	cask_vhost *vhost;	/* not NULL: in place of fd */
+	int (*progress)(struct io *, int result);	/* for vhost */
 	size_t len;		/* of the whole request */
 	uint64_t off;		/* of what is left to do */
 	struct iovec *iov;	/* the memory for it; no part is empty */
@@ -107,6 +109,31 @@ int io_now(io_t *io);
 /* Around work on a file that is not a request. */
 void io_began(void);
 void io_ended(void);
+
+/* runtime_virtio.c: a request in the memory that a back end sees. */
+typedef struct {
+	char request[2048];
+	char answer[2048];
+	char data[128 << 10];	/* ZFS joins requests up to this size */
+} virtio_slot_t;
+
+#define	VIRTIO_DISCARD	(16 << 20)	/* vhostuser.MaxDiscard */
+
+typedef struct {
+	uint32_t request, answer, data;
+} virtio_sizes_t;
+
+/* Put as much of io into s as fits. */
+virtio_sizes_t virtio_encode(virtio_slot_t *s, const io_t *io,
+    const cask_ring *r);
+/* Returns what io_call does. */
+int virtio_decode(virtio_slot_t *s, const io_t *io, const cask_ring *r);
+
+/* runtime_vhost.c: io->progress is like io_progress, and must not block. */
+void vhost_submit(io_t *io);
+/* As io_call. Only this takes IO_DISCARD. */
+int vhost_call(const io_t *io);
+uint64_t vhost_size(cask_vhost *v);
 
 /* runtime_workers.c */
 void workers_submit(io_t *io);
@@ -150,6 +177,7 @@ void io_submit(io_t *io);
 /* runtime_extent.c: an extent's file that is open. */
 typedef struct {
 	int fd;
+	cask_vhost *vhost;	/* not NULL: in place of fd */
 	int direct;		/* O_DIRECT */
 	uint64_t size;		/* of the file when ZFS opened it last */
 	struct path *path;	/* where failures are remembered */
@@ -158,6 +186,7 @@ typedef struct {
 /* Returns an errno; x is to be closed in either case. */
 int extent_open(extent_t *x, const char *path, int writable);
 void extent_close(extent_t *x);
+int extent_size(const extent_t *x, uint64_t *size);
 /* Remember a failure, if it is the first one of its kind. */
 void extent_failed(const extent_t *x, io_kind_t kind, int error);
 /* Give a range back to the file system, if possible. */

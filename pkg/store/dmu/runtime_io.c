@@ -30,7 +30,10 @@ void
 io_submit(io_t *io)
 {
 	io_count(io);
-	if (engine == IO_THREADS)
+	io->progress = io_progress;
+	if (io->vhost != NULL)
+		vhost_submit(io);
+	else if (engine == IO_THREADS)
 		workers_submit(io);
 	else
 		reaper_submit(io);

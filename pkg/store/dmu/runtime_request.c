@@ -83,6 +83,8 @@ io_call(io_t *io)
 {
 	ssize_t n;
 
+	if (io->vhost != NULL)
+		return (vhost_call(io));
 	do {
 		switch (io->kind) {
 		case IO_READ:

@@ -7,7 +7,6 @@
 #include "runtime_impl.h"
 #include <sys/vdev_impl.h>
 #include <sys/abd.h>
-#include <sys/stat.h>
 
 /*
  * A zio as a request. ZFS joins small zios to large ones. Their parts are read
@@ -32,7 +31,6 @@ static int
 vdev_extent_open(vdev_t *vd, uint64_t *psize, uint64_t *max_psize,
     uint64_t *logical_ashift, uint64_t *physical_ashift)
 {
-	struct stat64 st;
 	extent_t *x = vd->vdev_tsd;
 	int e = 0;
 
@@ -45,13 +43,13 @@ vdev_extent_open(vdev_t *vd, uint64_t *psize, uint64_t *max_psize,
 		    spa_mode(vd->vdev_spa) & SPA_MODE_WRITE);
 		vd->vdev_tsd = x;
 	}
-	if (e == 0 && fstat64(x->fd, &st) != 0)
-		e = errno;
+	if (e == 0)
+		e = extent_size(x, &x->size);
 	if (e != 0) {
 		vd->vdev_stat.vs_aux = VDEV_AUX_OPEN_FAILED;
 		return (e);
 	}
-	x->size = *max_psize = *psize = st.st_size;
+	*max_psize = *psize = x->size;
 	*logical_ashift = SPA_MINBLOCKSHIFT;
 	*physical_ashift = SPA_MINBLOCKSHIFT;
 	return (0);
@@ -193,13 +191,12 @@ request(zio_t *zio, io_kind_t kind)
 static int
 cut_off(const io_t *io, const extent_t *x)
 {
-	struct stat64 st;
+	uint64_t size;
 
 	if (io->kind != IO_WRITE || io->off + EXTENT_LABELS < x->size)
 		return (0);
-	if (fstat64(x->fd, &st) != 0)
-		return (errno);
-	return ((uint64_t)st.st_size < x->size ? ENXIO : 0);
+	int e = extent_size(x, &size);
+	return (e == 0 && size < x->size ? ENXIO : e);
 }
 
 /* Not 0: this thread reads itself. See io_stay. */
@@ -254,6 +251,7 @@ start(zio_t *zio, io_kind_t kind)
 	v->extent = zio->io_vd->vdev_tsd;
 	v->io.kind = kind;
 	v->io.fd = v->extent->fd;
+	v->io.vhost = v->extent->vhost;
 	v->io.done = finished;
 	if (kind != IO_FLUSH) {
 		v->io.off = zio->io_offset;

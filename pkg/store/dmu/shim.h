@@ -55,10 +55,36 @@ int cask_suspensions(void);
 uint64_t cask_away_ended(uint64_t *words, uint64_t max);
 int cask_away_event(void);
 
+/* ---- vhost-user ---- */
+
+typedef struct cask_vhost cask_vhost;
+
+/* A connection: see vhostuser.Session. */
+typedef struct {
+	char *memory;
+	uint32_t bytes, entries, available_at, used_at, free_at, transfer;
+	int kick, call, socket;
+	int scsi_block;		/* bytes; 0 for virtio-blk */
+	_Bool durable, discard, poll;
+} cask_ring;
+
+/* A disk without a connection: requests wait. free(3) releases it. */
+cask_vhost *cask_vhost_new(void);
+/* From now on path stands for v; with NULL for a file again. */
+void cask_vhost_name(const char *path, cask_vhost *v);
+void cask_vhost_connect(cask_vhost *v, cask_ring r, uint64_t size);
+/* Take answers until the connection ends. */
+int cask_vhost_serve(cask_vhost *v);
+/* There will be no connection any more: requests fail. */
+void cask_vhost_fail(cask_vhost *v);
+
 /* ---- extents ---- */
 
 /* Returns 1 when the pool on the extent does not use the page cache. */
 int cask_direct(const char *path);
+
+/* Write zeroes to an extent whose pool is not open. */
+int cask_zero(const char *path, uint64_t off, size_t len);
 
 /*
  * Returns the errno of the first write of the extent that failed since it was

@@ -18,7 +18,6 @@ import "C"
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,7 +37,7 @@ const (
 // Store is a volume on an extent. It implements store.Store.
 type Store struct {
 	opt    Options
-	lock   *os.File
+	lock   medium
 	info   store.Info // only BlockSize
 	direct bool       // the extent's file is used without the page cache
 
@@ -68,7 +67,7 @@ type Store struct {
 	keep  keeping
 }
 
-func newStore(o Options, vol *C.cask_vol, lock *os.File) *Store {
+func newStore(o Options, vol *C.cask_vol, lock medium) *Store {
 	s := &Store{
 		opt: o, vol: vol, lock: lock,
 		readers:   make(chan struct{}, maxReaders),
@@ -90,17 +89,13 @@ func (s *Store) words() (w [C.CASK_INFO_WORDS]C.uint64_t) {
 // inspect says what is wrong with the extent's file. ZFS would continue to write to a file
 // that was deleted, and would give one that was cut off its length back.
 func (s *Store) inspect() error {
-	st, err := s.lock.Stat()
-	switch {
-	case err != nil:
-		return fmt.Errorf("extent %s: %w: %w", s.opt.Path, store.ErrIO, err)
-	case st.Sys().(*syscall.Stat_t).Nlink == 0:
-		return fmt.Errorf("extent %s was deleted while it was in use: %w", s.opt.Path, store.ErrNotFound)
-	case uint64(st.Size()) < s.bytes.Load():
+	needed := s.bytes.Load() // before the size: both may grow
+	size, err := s.lock.size()
+	if err == nil && size < needed {
 		return fmt.Errorf("extent %s has %d bytes, its pool needs %d: it was cut off while it was in use: %w",
-			s.opt.Path, st.Size(), s.bytes.Load(), store.ErrTruncated)
+			s.opt.Path, size, needed, store.ErrTruncated)
 	}
-	return nil
+	return err
 }
 
 // enter begins a call, and leave ends it.
@@ -142,11 +137,14 @@ func (s *Store) fail(err error) error {
 
 // Describe says in one line what the store is and how it does its I/O.
 func (s *Store) Describe() string {
-	cache := "through the page cache"
-	if s.direct {
-		cache = "O_DIRECT"
+	how := Engine() + ", through the page cache"
+	switch {
+	case s.opt.VhostUser != nil:
+		how = "vhost-user"
+	case s.direct:
+		how = Engine() + ", O_DIRECT"
 	}
-	return fmt.Sprintf("%s, %d bytes in blocks of %d, I/O by %s, %s", s.opt.Path, s.Info().Size, s.info.BlockSize, Engine(), cache)
+	return fmt.Sprintf("%s, %d bytes in blocks of %d, I/O by %s", s.opt.Path, s.Info().Size, s.info.BlockSize, how)
 }
 
 // Info implements store.Store.
@@ -277,6 +275,9 @@ func (s *Store) Grow() error {
 		return err
 	}
 	defer s.leave()
+	if err := s.lock.grown(); err != nil {
+		return err
+	}
 	if e := s.guarded(func() C.int { return C.cask_expand(s.vol) }); e != 0 {
 		return s.failedCall("expand the pool on", e)
 	}

@@ -6,7 +6,7 @@
 # stage "compiled"; with --build-arg PROGRAMS=prebuilt those of `make build` in
 # bin/ are taken instead, as hack/images.sh does.
 ARG PROGRAMS=compiled
-# The CSI plugin's tools are installed by apt. A release has them unpacked in tools/.
+# Debian's tools are installed by apt. A release has them unpacked in tools/.
 ARG TOOLS=installed
 
 FROM docker.io/library/golang:1.26-bookworm AS compiled
@@ -44,11 +44,6 @@ COPY --from=programs /bin-out/cask-replica /cask-replica
 USER 65532:65532
 ENTRYPOINT ["/cask-replica"]
 
-# The IO container is root: it gives extents to their replicas by chown.
-FROM scratch AS ioc
-COPY --from=programs /bin-out/cask-ioc /cask-ioc
-ENTRYPOINT ["/cask-ioc"]
-
 # The CSI plugin runs mkfs, fsck, mount, blkid and losetup on the node. What only
 # xfs_scrub needs, more than half of what is installed, is removed.
 FROM docker.io/library/debian:bookworm-slim AS installed
@@ -58,6 +53,16 @@ RUN apt-get update -q \
  && mkfs.xfs -V && mkfs.ext4 -V && blkid -V && mount -V \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/*
 
+# The IO container also needs one program each of two large packages, and their libraries.
+FROM installed AS installed-ioc
+RUN apt-get update -q && cd /tmp \
+ && apt-get download -q qemu-system-common smartmontools libaio1 libfuse3-3 libglib2.0-0 libnuma1 liburing2 \
+ && dpkg -i lib*.deb \
+ && dpkg-deb --fsys-tarfile qemu*.deb | tar -x -C / ./usr/bin/qemu-storage-daemon ./usr/share/doc/qemu-system-common/copyright \
+ && dpkg-deb --fsys-tarfile smart*.deb | tar -x -C / ./usr/sbin/smartctl ./usr/share/doc/smartmontools/copyright \
+ && qemu-storage-daemon --version && smartctl --version \
+ && rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/log/*
+
 FROM scratch AS unpacked
 COPY tools/ /
 ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin
@@ -65,3 +70,10 @@ ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin
 FROM ${TOOLS} AS csi
 COPY --from=programs /bin-out/cask-csi /cask-csi
 ENTRYPOINT ["/cask-csi"]
+
+FROM unpacked AS unpacked-ioc
+
+# The IO container is root: it gives extents to their replicas by chown.
+FROM ${TOOLS}-ioc AS ioc
+COPY --from=programs /bin-out/cask-ioc /cask-ioc
+ENTRYPOINT ["/cask-ioc"]

@@ -87,6 +87,10 @@ measure-failover: ## seconds from a lost node to the next commit, and pauses wit
 measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 groups, on the demo's cluster (about 40 min)
 	@hack/measure.sh 'TestSnapshotCost|TestGroups' -snapshots 100 -groups 50
 
+.PHONY: measure-disks
+measure-disks: setup ## what each engine costs, and the stall when a back end is killed (root; CASK_SPDK_TGT=path of spdk_tgt)
+	@. hack/lib.sh && with_zfs && DMU_TEST_COSTS=1 go test -p 1 -count 1 -timeout 40m -v -run 'TestReal|TestCosts|TestBackEndKilled|TestVhostSpace' ./internal/spdk ./pkg/store/dmu
+
 .PHONY: sim
 sim: ## the replication core against its simulator (SEEDS=20000, or SEED=1 again with its trace)
 	@hack/sim.sh

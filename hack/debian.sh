@@ -3,6 +3,7 @@
 # that they depend on, into FOLDER. It runs nothing of them and installs nothing on this
 # machine. FOLDER/var/lib/dpkg/status.d has the description of each package, where
 # scanners look for it. PACKAGE- leaves out a package and what only that one needs.
+# PACKAGE:/FILE takes only that file and the license, without what the package depends on.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
@@ -18,17 +19,21 @@ leave_out() {
   [ $# = 0 ] || printf 'Package: %s\nStatus: install ok installed\nVersion: 999\nArchitecture: '"$ARCH"'\nMulti-Arch: allowed\nMaintainer: none\nDescription: left out\n\n' "$@"
 }
 
-# unpack PACKAGE-FILE: tar keeps the links from /bin and /lib to /usr.
+# unpack PACKAGE-FILE [MEMBER...]: tar keeps the links from /bin and /lib to /usr.
 unpack() {
-  dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$OUT"
+  dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$OUT" "${@:2}"
   dpkg-deb -f "$1" >"$OUT/var/lib/dpkg/status.d/$(dpkg-deb -f "$1" Package)"
 }
 
 main() {
-  local folder file name wanted=() unwanted=()
+  local folder file name wanted=() unwanted=() parts=()
   ARCH=$1 OUT=$2
   for name in "${@:3}"; do
-    if [[ $name == *- ]]; then unwanted+=("${name%-}"); else wanted+=("$name"); fi
+    case $name in
+    *-) unwanted+=("${name%-}") ;;
+    *:*) parts+=("$name") ;;
+    *) wanted+=("$name") ;;
+    esac
   done
   LOG=${TMPDIR:-/tmp}/cask-debian.log
   WORK=$(mktemp -d)
@@ -43,6 +48,11 @@ main() {
   foreign_apt update
   foreign_apt --download-only install "${wanted[@]}"
   for file in "$WORK"/cache/archives/*.deb; do unpack "$file"; done
+  for name in "${parts[@]}"; do
+    file=${name#*:} name=${name%:*}
+    (cd "$WORK" && foreign_apt download "$name")
+    unpack "$WORK/$name"_*.deb ".$file" "./usr/share/doc/$name/copyright"
+  done
 }
 
 main "$@"

@@ -14,6 +14,9 @@ read -ra ARCHS <<<"${ARCHS:-amd64 arm64}"
 read -ra SYSTEMS <<<"${SYSTEMS:-linux darwin}"
 # What the CSI plugin runs, with a shell for fsck.xfs. Only xfs_scrub needs Python and ICU.
 TOOLS=(e2fsprogs xfsprogs util-linux mount dash coreutils grep base-files python3- libicu72- awk- debconf- dpkg-)
+# What the IO container runs in addition, and the libraries of that.
+IOC_TOOLS=(qemu-system-common:/usr/bin/qemu-storage-daemon smartmontools:/usr/sbin/smartctl
+  libaio1 libfuse3-3 libglib2.0-0 libgnutls30 libnuma1 libstdc++6 liburing2 libzstd1)
 
 # archive FOLDER NAME... prints a tar of files there, the same for the same files.
 archive() { tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$1" -c -- "${@:2}"; }
@@ -64,6 +67,7 @@ program() {
   *) GOARCH=$2 hack/build.sh "${1#cask-}" "$out" "$VERSION" ;;
   esac
   [ "$1" != cask-csi ] || tools "$2" "$WORK/$2/$1/tools"
+  [ "$1" != cask-ioc ] || tools "$2" "$WORK/$2/$1/tools" "${IOC_TOOLS[@]}"
 }
 
 # sidecar NAME ARCH OUT compiles one of the CSI sidecars of Kubernetes.
@@ -73,10 +77,10 @@ sidecar() (
   go build -trimpath -buildvcs=false -ldflags "-s -w" -o "$3" "$(go list tool | grep "/${1/csi-snapshot-c/snapshot-c}\$")"
 )
 
-# tools ARCH FOLDER unpacks TOOLS there, without translations and character sets. Of the
+# tools ARCH FOLDER PACKAGE... unpacks these and TOOLS there, without translations and character sets. Of the
 # documentation it keeps the licenses.
 tools() {
-  hack/debian.sh "$1" "$2" "${TOOLS[@]}"
+  hack/debian.sh "$@" "${TOOLS[@]}"
   rm -r "$2"/usr/share/{bash-completion,info,locale,man} "$2"/usr/lib/*/gconv
   find "$2/usr/share/doc" ! -type d ! -name copyright -delete
 }
@@ -112,7 +116,7 @@ image() {
 contents() {
   local packages=/dev/null libraries=()
   case $1 in
-  cask-csi) packages=$WORK/$2/cask-csi/tools/var/lib/dpkg/status.d ;;
+  cask-csi | cask-ioc) packages=$WORK/$2/$1/tools/var/lib/dpkg/status.d ;;
   cask-replica)
     packages=/var/lib/dpkg/status libraries=(pkg/store/dmu)
     [ "$2" = "$(host_arch)" ] || packages=$(hack/sysroot.sh "$2")/var/lib/dpkg/status.d

@@ -16,7 +16,7 @@ PROMETHEUS=2.42.0 # of Debian 12, with whatever security updates it has
 BUILD=(gcc libc6-dev make git libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev libssl-dev libblkid-dev libudev-dev)
 CLUSTER=(containerd runc containernetworking-plugins nftables iptables conntrack iproute2 util-linux procps openssl)
 IMAGES=(buildah mmdebstrap)
-JUDGES=(zfsutils-linux e2fsprogs xfsprogs fio fuse3 jq spin)
+JUDGES=(zfsutils-linux e2fsprogs xfsprogs fio fuse3 jq spin qemu-system-common fdisk)
 # Initiators and a decoder that judge the iSCSI target.
 ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
 PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}")

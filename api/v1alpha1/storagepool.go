@@ -6,18 +6,40 @@ import (
 )
 
 // StoragePoolSpec says where on the nodes Cask may store data.
+// +kubebuilder:validation:XValidation:rule="has(self.devices) == has(oldSelf.devices)",message="a pool is either a directory or devices; create a second pool, and move the volumes"
+// +kubebuilder:validation:XValidation:rule="self.engine == 'SPDK' ? has(self.spdk) && has(self.devices) : !has(self.spdk)",message="engine SPDK needs spdk and devices, and spdk is only for that engine"
+// +kubebuilder:validation:XValidation:rule="self.engine != 'File' || !has(self.polling) || !self.polling",message="polling is for the engines VhostUser and SPDK"
 type StoragePoolSpec struct {
-	// Storage engine that provides extents. File stores each one as a sparse file.
-	// +kubebuilder:validation:Enum=File
+	// Storage engine that provides extents. File stores each one as a sparse file. VhostUser
+	// serves these files through qemu-storage-daemon. SPDK stores logical volumes.
+	// +kubebuilder:validation:Enum=File;VhostUser;SPDK
 	// +kubebuilder:default=File
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="the engine of a pool cannot change; create a second pool"
 	Engine string `json:"engine,omitempty"`
 	// Directory for the data, as an absolute path that is the same on every selected node.
+	// With devices it holds only sockets and locks.
 	// +kubebuilder:validation:Pattern=`^/([^/]+/)*[^/]+$`
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:XValidation:rule="!self.split('/').exists(p, p == '.' || p == '..')",message="the directory must not have . or .. in its path"
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="the directory of a pool cannot change; create a second pool"
 	Directory string `json:"directory"`
+	// Raw disks for the data. When absent, the data is in the directory.
+	// +optional
+	Devices *PoolDevices `json:"devices,omitempty"`
+	// How SPDK is run, for that engine.
+	// +optional
+	SPDK *PoolSPDK `json:"spdk,omitempty"`
+	// Whether busy replicas poll their vhost-user back end, which costs CPU time. A change
+	// applies to a replica when it connects again.
+	// +optional
+	Polling bool `json:"polling,omitempty"`
+	// Names of nodes and IDs of disks to empty. They get no new replicas, and each of theirs
+	// is removed when a new one is in sync elsewhere.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:items:MaxLength=253
+	Evacuate *[]string `json:"evacuate,omitempty"`
 	// Label selector for the nodes of the pool. All nodes when absent.
 	// +optional
 	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`
@@ -87,7 +109,7 @@ type PoolNode struct {
 	Promised resource.Quantity `json:"promised,omitempty"`
 	// Space that can still be promised to volumes on this node, after the pool's reserve
 	// and overcommit and what others store on the file system. The operator places no more
-	// than that.
+	// than that. With devices it is that of the disk with the most.
 	Available resource.Quantity `json:"available,omitempty"`
 	// Number of extents in the directory.
 	Extents int32 `json:"extents,omitempty"`
@@ -95,6 +117,10 @@ type PoolNode struct {
 	// so that the replica's pod does not see the directory.
 	// +optional
 	Handles bool `json:"handles,omitempty"`
+	// Disks of a pool of devices, and other devices that it lists or proposes.
+	// +optional
+	// +listType=atomic
+	Disks *[]PoolDisk `json:"disks,omitempty"`
 	// Short reason why the directory cannot be used or needs attention; Ready when neither
 	// is so.
 	Reason string `json:"reason,omitempty"`
@@ -150,10 +176,11 @@ type StoragePoolStatus struct {
 
 // The condition types of a StoragePool, written by the operator.
 const (
-	ConditionReady = "Ready" // every selected node is ready
+	ConditionReady     = "Ready"     // every selected node is ready
+	ConditionEvacuated = "Evacuated" // what spec.evacuate names has no replicas
 )
 
-// StoragePool is a set of directories on nodes that store replicas.
+// StoragePool is a set of directories or disks on nodes that store replicas.
 // +kubebuilder:object:root=true
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z]([-a-z0-9]{0,48}[a-z0-9])?$')",message="a StoragePool's name starts with a letter, ends with a letter or digit, has only lowercase letters, digits and '-', and at most 50 of them: the names of its pods are derived from it"
 // +kubebuilder:subresource:status

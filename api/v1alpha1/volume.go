@@ -55,7 +55,8 @@ type VolumeSpec struct {
 	MinVoters *int32 `json:"minVoters,omitempty"`
 	// How long the node of a replica may be lost before the replica is replaced by a new
 	// one on another node. When absent, a replica is replaced only when its node is removed
-	// from the cluster.
+	// from the cluster. The same time applies to a failed or missing disk, for which it is
+	// 10 minutes when absent.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s')",message="replaceAfter must be at least 1s; omit it to wait indefinitely"
 	ReplaceAfter *metav1.Duration `json:"replaceAfter,omitempty"`
@@ -112,6 +113,10 @@ type VolumeSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=50
 	Pool string `json:"pool,omitempty"`
+	// Whether replicas in other pools move to pool, one at a time. Otherwise pool applies only
+	// to new replicas.
+	// +optional
+	MoveToPool bool `json:"moveToPool,omitempty"`
 	// Label selector for the StoragePools that may hold replicas. Any pool when absent.
 	// +optional
 	PoolSelector *metav1.LabelSelector `json:"poolSelector,omitempty"`
@@ -226,6 +231,9 @@ type VolumeReplica struct {
 	Node string `json:"node"`
 	// Name of the StoragePool that has the replica's extent.
 	Pool string `json:"pool"`
+	// ID of the disk that has the extent, in a pool of devices.
+	// +optional
+	Disk string `json:"disk,omitempty"`
 	// Zone of the node, from its label topology.kubernetes.io/zone.
 	Zone string `json:"zone,omitempty"`
 	// Address of the replica's Service, as host:port.

@@ -33,7 +33,7 @@ type Agent struct {
 	Events record.EventRecorder
 
 	mu     sync.Mutex
-	engine *ioc.FileEngine
+	engine *stack
 }
 
 // Reconcile looks at the directory and the StoragePool, and brings the node's
@@ -51,8 +51,7 @@ func (a *Agent) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 		return again, fmt.Errorf("list Volumes: %w", err)
 	}
 	cfg := terms(a.Base, pool, volumes.Items)
-	a.setLimits(cfg.Limits)
-	seen := a.look(ctx, volumes.Items)
+	seen := a.look(ctx, pool, volumes.Items)
 	if errors.Is(seen.problem, ioc.ErrUnavailable) {
 		return again, seen.problem // it says nothing about the directory
 	}
@@ -66,24 +65,23 @@ func (a *Agent) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 
 // look opens the directory when it is not open, and closes it when it is no
 // longer the one that was opened.
-func (a *Agent) look(ctx context.Context, volumes []v1alpha1.Volume) observed {
+func (a *Agent) look(ctx context.Context, pool *v1alpha1.StoragePool, volumes []v1alpha1.Volume) observed {
+	t := diskTerms(pool, a.Base.Node, volumes)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.engine == nil {
 		if err := a.openLocked(ctx, volumes); err != nil {
 			a.Gate.Refuse(err)
-			return observed{problem: err}
+			return observed{problem: err, disks: t.Before.Disks}
 		}
 	}
-	var o observed
-	o.status, o.problem = a.engine.Status(ctx)
-	if o.problem == nil {
-		o.extents, o.problem = a.engine.List(ctx)
-	}
+	o := a.engine.observe(ctx, t)
 	if errors.Is(o.problem, ioc.ErrForeign) {
 		a.Gate.Refuse(o.problem)
 		a.engine.Close()
 		a.engine = nil
+	} else {
+		a.Gate.Admit(a.engine) // not before its disks are known
 	}
 	return o
 }
@@ -98,8 +96,7 @@ func (a *Agent) openLocked(ctx context.Context, volumes []v1alpha1.Volume) error
 	if err != nil {
 		return a.explain(err, entry(pool, a.Base.Node).PoolID)
 	}
-	a.engine = engine
-	a.Gate.Admit(engine)
+	a.engine = a.stackOn(engine, pool.Spec)
 	return nil
 }
 
@@ -118,14 +115,6 @@ func (a *Agent) explain(err error, recordedID string) error {
 	return &way
 }
 
-func (a *Agent) setLimits(l ioc.Limits) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.engine != nil {
-		a.engine.SetLimits(l)
-	}
-}
-
 // report writes the node's entry, and tells people when it stopped working.
 func (a *Agent) report(ctx context.Context, pool *v1alpha1.StoragePool, now v1alpha1.PoolNode) error {
 	old := entry(pool, now.Name)
@@ -133,6 +122,7 @@ func (a *Agent) report(ctx context.Context, pool *v1alpha1.StoragePool, now v1al
 	if err := applyStatus(ctx, a.Client, pool, applied{manager: fieldManager("ioc-" + a.Base.Node), status: status}); err != nil {
 		return fmt.Errorf("StoragePool %s: report node %s: %w", pool.Name, now.Name, err)
 	}
+	a.tellDisks(pool, old, now)
 	if now.Reason != old.Reason && now.Reason != ReasonReady {
 		a.Events.Eventf(pool, corev1.EventTypeWarning, now.Reason, "node %s: %s", now.Name, now.Message)
 	}

@@ -180,7 +180,7 @@ func TestNoAPIServer(t *testing.T) {
 	c := newCluster(t, pool())
 	a := c.agent(t, t.TempDir())
 	c.down = errors.New("connection refused")
-	if o := a.look(t.Context(), nil); !errors.Is(o.problem, ioc.ErrUnavailable) {
+	if o := a.look(t.Context(), new(v1alpha1.StoragePool), nil); !errors.Is(o.problem, ioc.ErrUnavailable) {
 		t.Fatalf("opened: %v", o.problem)
 	}
 	c.down = nil

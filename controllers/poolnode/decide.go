@@ -17,7 +17,7 @@ import (
 // directory is accepted in its place. The name of a node in the list accepts an
 // empty directory there when no ID is recorded though Volumes have replicas on
 // it.
-const AnnotationReplaceDisk = "cask.storage/replace-disk"
+const AnnotationReplaceDisk = v1alpha1.AnnotationReplaceDisk
 
 // Reasons of a node's entry.
 const (
@@ -31,6 +31,8 @@ const (
 	ReasonStarting  = "Starting"
 	ReasonIO        = "InputOutputError"
 	ReasonNoSpace   = "NoSpace"
+	ReasonNoDisks   = "NoDisks"
+	ReasonDiskLost  = "DiskLost"
 )
 
 // terms are what the StoragePool and the Volumes say about opening the
@@ -38,18 +40,14 @@ const (
 func terms(base ioc.FileConfig, pool *v1alpha1.StoragePool, volumes []v1alpha1.Volume) ioc.FileConfig {
 	cfg := base
 	cfg.Limits = limits(pool)
-	replaced := strings.Split(pool.Annotations[AnnotationReplaceDisk], ",")
-	for i := range replaced {
-		replaced[i] = strings.TrimSpace(replaced[i])
-	}
 	recorded := entry(pool, base.Node).PoolID
 	switch {
-	case recorded != "" && slices.Contains(replaced, recorded):
+	case pool.GivenUp(recorded), pool.Spec.Devices != nil: // with devices it has no data
 		cfg.FirstUse = true
 	case recorded != "":
 		cfg.ExpectID = recorded
 	default:
-		cfg.FirstUse = !hasReplica(volumes, base) || slices.Contains(replaced, base.Node)
+		cfg.FirstUse = !hasReplica(volumes, base) || pool.GivenUp(base.Node)
 	}
 	return cfg
 }
@@ -87,13 +85,14 @@ func hasReplica(volumes []v1alpha1.Volume, at ioc.FileConfig) bool {
 type observed struct {
 	status  ioc.Status
 	extents []ioc.Extent
-	problem error // why it cannot be used; the rest is then empty
+	disks   *[]v1alpha1.PoolDisk // of a pool of devices; the last report when there is a problem
+	problem error                // why it cannot be used; the rest is then empty
 }
 
 // describe makes the entry to report. The recorded pool ID stays when the
 // directory could not be opened: it is what the right disk is known by.
 func describe(cfg ioc.FileConfig, recordedID string, o observed, volumes []v1alpha1.Volume) v1alpha1.PoolNode {
-	n := v1alpha1.PoolNode{Name: cfg.Node, PoolID: recordedID, Handles: true}
+	n := v1alpha1.PoolNode{Name: cfg.Node, PoolID: recordedID, Handles: true, Disks: o.disks}
 	if o.problem != nil {
 		n.Reason, n.Message = reasonOf(ioc.CodeOf(o.problem)), o.problem.Error()
 		return n
@@ -101,8 +100,11 @@ func describe(cfg ioc.FileConfig, recordedID string, o observed, volumes []v1alp
 	n.Ready, n.PoolID, n.Extents = true, o.status.PoolID, int32(o.status.Extents)
 	n.Capacity, n.Free = bytes(o.status.Capacity), bytes(o.status.Free)
 	n.Promised, n.Available = bytes(o.status.Promised), bytes(o.status.Available)
+	if o.disks != nil {
+		cfg.Dir = "<disk>"
+	}
 	n.Reason, n.Message = remark(cfg, o, volumes)
-	return n
+	return withDisks(n)
 }
 
 // remark says what a person should know of a directory that works.
@@ -129,11 +131,15 @@ func remark(cfg ioc.FileConfig, o observed, volumes []v1alpha1.Volume) (reason, 
 	return ReasonReady, ""
 }
 
-func owned(extent string, volumes []v1alpha1.Volume) bool {
+func replicaOf(extent string) ioc.Replica {
 	cut := max(strings.LastIndexByte(extent, '-'), 0)
-	volume, id := extent[:cut], strings.TrimPrefix(extent[cut:], "-")
+	return ioc.Replica{Volume: extent[:cut], ID: strings.TrimPrefix(extent[cut:], "-")}
+}
+
+func owned(extent string, volumes []v1alpha1.Volume) bool {
+	of := replicaOf(extent)
 	return slices.ContainsFunc(volumes, func(v v1alpha1.Volume) bool {
-		return v.Name == volume && slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.ID == id })
+		return v.Name == of.Volume && slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.ID == of.ID })
 	})
 }
 
@@ -171,7 +177,7 @@ func worthReporting(old, now v1alpha1.PoolNode) bool {
 		old.Reason == now.Reason && old.Message == now.Message && old.Extents == now.Extents &&
 		old.Capacity.Equal(now.Capacity) && old.Promised.Equal(now.Promised)
 	step := now.Capacity.Value() / 100
-	return !same || distance(old.Free, now.Free) > step || distance(old.Available, now.Available) > step
+	return !same || !slices.EqualFunc(old.AllDisks(), now.AllDisks(), alike) || distance(old.Free, now.Free) > step || distance(old.Available, now.Available) > step
 }
 
 func distance(a, b resource.Quantity) int64 {

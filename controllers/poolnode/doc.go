@@ -14,6 +14,6 @@
 //
 // # Concurrency
 //
-// Each reconciler is run by one goroutine of the manager. Agent.mu guards the
+// The manager runs the reconcilers, once at a time for an object. Agent.mu guards the
 // engine between them, Places.mu the sockets, which Places.Start owns.
 package poolnode

@@ -3,15 +3,19 @@ package poolnode
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
@@ -75,7 +79,9 @@ func Setup(mgr manager.Manager, base ioc.FileConfig, gate *ioc.Gate) (*Agent, er
 		return nil, fmt.Errorf("set up the pool's reporter: %w", err)
 	}
 	releaser := &Releaser{Base: base, Engine: gate, Client: mgr.GetClient(), Fresh: mgr.GetAPIReader(), Events: events}
-	err = ctrl.NewControllerManagedBy(mgr).Named("release").For(&v1alpha1.Volume{}).Complete(releaser)
+	// A deletion can wait for a disk: others go on, and it is tried again soon after the disk is back.
+	patient := controller.Options{MaxConcurrentReconciles: 8, RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](time.Second/4, 20*time.Second)}
+	err = ctrl.NewControllerManagedBy(mgr).Named("release").WithOptions(patient).For(&v1alpha1.Volume{}).Complete(releaser)
 	if err != nil {
 		return nil, fmt.Errorf("set up the releaser of extents: %w", err)
 	}

@@ -65,6 +65,7 @@ func Decide(s *Snapshot, settings resources.Settings) (Plan, error) {
 	}
 	sumUp(s, want, members, found)
 	want.Replicas = held.replicas
+	evacuation(s, want, found)
 	if s.Pool.DeletionTimestamp != nil {
 		plan.Finalizers = deletion(s.Pool, held, found)
 	} else if !slices.Contains(s.Pool.Finalizers, v1alpha1.FinalizerReplicas) {
@@ -154,7 +155,7 @@ func sumUp(s *Snapshot, want *v1alpha1.StoragePoolStatus, members map[string]boo
 		}
 		ready++
 		capacity.Add(want.Nodes[i].Capacity)
-		available.Add(want.Nodes[i].Available)
+		available.Add(promisable(s.Pool, want.Nodes[i]))
 	}
 	want.ReadyNodes = fmt.Sprintf("%d/%d", ready, len(members))
 	want.Capacity, want.Available = round(capacity), round(available)

@@ -216,3 +216,17 @@ func TestUpgrade(t *testing.T) {
 		t.Errorf("terms %+v", terms)
 	}
 }
+
+func TestEvacuated(t *testing.T) {
+	for name, want := range map[string]string{"a": "Moving", "b": "NoRoom", " C": "Empty", "/dev/sdb": "UnknownName"} {
+		s := snapshot()
+		s.holds("moves", "a")
+		s.holds("waits", "b")
+		s.Volumes[1].Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionPlaced, Status: metav1.ConditionFalse, Message: "no node"}}
+		s.Pool.Spec.Evacuate = &[]string{name}
+		c := meta.FindStatusCondition(decide(t, s).Status.Conditions, v1alpha1.ConditionEvacuated)
+		if c.Reason != want || (c.Status == metav1.ConditionTrue) != (want == "Empty") {
+			t.Errorf("%q: %+v", name, c)
+		}
+	}
+}

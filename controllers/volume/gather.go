@@ -143,7 +143,7 @@ func (g gatherer) placement(ctx context.Context, s *Snapshot) error {
 
 // placing reports whether a place may have to be chosen.
 func (s *Snapshot) placing() bool {
-	p := &pass{Snapshot: s}
+	p := &pass{Snapshot: s, want: &s.Volume.Status}
 	if !p.stays() {
 		return false
 	}
@@ -153,7 +153,7 @@ func (s *Snapshot) placing() bool {
 			keep++
 		}
 	}
-	return keep < int(s.Volume.Spec.Replicas) || s.replaces()
+	return keep < int(s.Volume.Spec.Replicas) || p.mover() != "" || s.replaces()
 }
 
 // claimGone reads the claim past the cache; one of the same name made later is

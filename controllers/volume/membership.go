@@ -23,6 +23,8 @@ const (
 	LeavingNodeGone = "NodeGone" // its node is no longer in the cluster
 	LeavingNodeLost = "NodeLost" // its node has been lost for spec.replaceAfter
 	LeavingDrained  = "Drained"  // its node is being emptied, and I/O needs it
+	LeavingDiskLost = "DiskLost" // its disk has been lost for spec.replaceAfter, or is declared lost
+	LeavingMoved    = "Moved"    // its place is evacuated, or because of spec.moveToPool
 )
 
 // members brings the replicas' number to the spec's, and has those replaced that
@@ -33,9 +35,9 @@ func (p *pass) members() error {
 	p.dropped()
 	p.stay()
 	var keep, doomed, staying []string
-	why := map[string]string{}
+	why, mover := map[string]string{}, p.mover()
 	for _, r := range p.want.Replicas {
-		if r.Leaving != "" {
+		if r.Leaving != "" || r.ID == mover {
 			continue
 		}
 		staying = append(staying, r.ID)
@@ -51,6 +53,9 @@ func (p *pass) members() error {
 		return err
 	}
 	p.less(staying, doomed, why, len(staying)+added-want)
+	if mover != "" && p.inSync(keep) >= want {
+		p.less([]string{mover}, nil, map[string]string{mover: LeavingMoved}, 1)
+	}
 	return p.drain()
 }
 
@@ -97,15 +102,21 @@ func (p *pass) lost(r v1alpha1.VolumeReplica) string {
 		return LeavingAsked
 	case n == nil:
 		return LeavingNodeGone
-	case nodeReady(n) || p.Volume.Spec.ReplaceAfter == nil:
-		return ""
-	}
-	left := p.Volume.Spec.ReplaceAfter.Duration - p.Now.Sub(notReadySince(n))
-	if left <= 0 {
+	case p.diskLost(r):
+		return LeavingDiskLost
+	case !nodeReady(n) && p.Volume.Spec.ReplaceAfter != nil && p.passed(notReadySince(n), p.Volume.Spec.ReplaceAfter.Duration):
 		return LeavingNodeLost
 	}
-	p.again(left)
 	return ""
+}
+
+// passed reports whether a time is over. If not, the volume is looked at again then.
+func (p *pass) passed(since time.Time, d time.Duration) bool {
+	left := d - p.Now.Sub(since)
+	if left > 0 {
+		p.again(left)
+	}
+	return left <= 0
 }
 
 // again has the volume looked at after d at the latest.
@@ -186,7 +197,7 @@ func (p *pass) place1(s Site) string {
 	}
 	p.want.NextReplica = next + 1
 	id := fmt.Sprintf("r%d", next)
-	p.want.Replicas = append(p.want.Replicas, v1alpha1.VolumeReplica{ID: id, Node: s.Node, Pool: s.Pool, Zone: s.Zone, State: v1alpha1.ReplicaUnknown})
+	p.want.Replicas = append(p.want.Replicas, v1alpha1.VolumeReplica{ID: id, Node: s.Node, Pool: s.Pool, Disk: s.Disk, Zone: s.Zone, State: v1alpha1.ReplicaUnknown})
 	return id
 }
 
@@ -228,6 +239,7 @@ func (p *pass) less(staying, doomed []string, why map[string]string, n int) {
 // cheaper orders replicas by what their leaving costs.
 func (p *pass) cheaper(a, b *v1alpha1.VolumeReplica, perZone map[string]int) int {
 	return cmp.Or(
+		first(p.sharesNode(a), p.sharesNode(b)),
 		first(p.away(a), p.away(b)),
 		first(!members.Votes(p.want, *a), !members.Votes(p.want, *b)),
 		first(a.State != v1alpha1.ReplicaInSync, b.State != v1alpha1.ReplicaInSync),

@@ -36,9 +36,10 @@ func extentOf(v *v1alpha1.Volume) int64 {
 	return ExtentSize(size)
 }
 
-// Site is one node's part of one pool, as a place for a replica.
+// Site is one node's part of one pool, or one disk of it, as a place for a replica.
 type Site struct {
 	Node, Pool, Zone string
+	Disk             string // in a pool of devices
 	Available        int64  // bytes that can still be promised
 	Unfit            string // why no replica may come here now; empty when one may
 	Away             bool   // Unfit passes by itself: the node is in maintenance, or was lost

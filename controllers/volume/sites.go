@@ -80,7 +80,7 @@ func (p *pass) sites(pools []v1alpha1.StoragePool) ([]Site, error) {
 		}
 		for _, n := range p.Nodes {
 			if selector.Matches(labels.Set(n.Labels)) {
-				all = append(all, p.siteOf(&pool, &n))
+				all = append(all, p.onDisks(&pool, p.siteOf(&pool, &n))...)
 			}
 		}
 	}
@@ -108,9 +108,33 @@ func (p *pass) siteOf(pool *v1alpha1.StoragePool, n *corev1.Node) Site {
 		site.Unfit = cmp.Or(site.Unfit, strings.TrimSpace(fmt.Sprintf("is not ready in pool %s: %s %s", pool.Name, e.Reason, e.Message)))
 	}
 	site.Away = e.Ready && closed != nil && closed.Reason != v1alpha1.ClosedTainted
-	unmade := max(0, placedOn(p.Others, n.Name, pool.Name)-e.Promised.Value())
-	site.Available = e.Available.Value() - unmade
 	return site
+}
+
+// onDisks divides the site of a node into those of its disks, and finds their space.
+func (p *pass) onDisks(pool *v1alpha1.StoragePool, node Site) (all []Site) {
+	e, _ := poolNode(pool, node.Node)
+	ids := []string{""}
+	if pool.Spec.Devices != nil {
+		ids = nil
+	}
+	for _, d := range e.AllDisks() {
+		if d.Open() {
+			ids = append(ids, d.ID)
+		}
+	}
+	for _, id := range ids {
+		if s, on := node, e.On(id); !pool.Evacuates(s.Node, id) {
+			s.Disk = id
+			s.Available = on.Available.Value() - max(0, placedOn(p.Others, s)-on.Promised.Value())
+			all = append(all, s)
+		}
+	}
+	if all == nil {
+		node.Unfit, node.Away = cmp.Or(node.Unfit, "is evacuated or has no healthy disk in pool "+pool.Name), false
+		return []Site{node}
+	}
+	return all
 }
 
 // missesReplicas reports whether a volume has fewer replicas than it is to have.
@@ -126,11 +150,11 @@ func missesReplicas(v *v1alpha1.Volume) bool {
 
 // placedOn sums the extents of the replicas that have a place on a site,
 // whether they have been made yet or not.
-func placedOn(volumes []v1alpha1.Volume, node, pool string) int64 {
+func placedOn(volumes []v1alpha1.Volume, s Site) int64 {
 	var sum int64
 	for _, v := range volumes {
 		for _, r := range v.Status.Replicas {
-			if r.Node == node && r.Pool == pool && !r.Released {
+			if r.Node == s.Node && r.Pool == s.Pool && r.Disk == s.Disk && !r.Released {
 				sum += extentOf(&v)
 			}
 		}

@@ -51,7 +51,7 @@ func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) int6
 					continue
 				}
 			}
-			if n.Ready {
+			if n.Ready && !pool.Evacuates(n.Name, "") {
 				into[n.Name] = max(into[n.Name], n.Available.Value())
 			}
 		}

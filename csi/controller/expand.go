@@ -13,6 +13,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/capability"
+	"github.com/cask-storage/cask/internal/members"
 	"github.com/cask-storage/cask/pkg/replica"
 )
 
@@ -91,7 +92,7 @@ func (s *Server) room(ctx context.Context, v *v1alpha1.Volume, size int64) error
 	}
 	more := extent(size) - extent(v.CurrentSize())
 	for _, r := range v.Status.Replicas {
-		if r.Released {
+		if r.Released || members.Left(&v.Status, r) {
 			continue
 		}
 		where := fmt.Sprintf("replica %s on node %s", r.ID, r.Node)
@@ -119,7 +120,7 @@ func poolNode(pools []v1alpha1.StoragePool, r v1alpha1.VolumeReplica) *v1alpha1.
 	for i := range pools {
 		for j := range pools[i].Status.Nodes {
 			if n := &pools[i].Status.Nodes[j]; pools[i].Name == r.Pool && n.Name == r.Node {
-				return n
+				return new(n.On(r.Disk))
 			}
 		}
 	}

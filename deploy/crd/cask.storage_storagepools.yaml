@@ -45,7 +45,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: StoragePool is a set of directories on nodes that store replicas.
+        description: StoragePool is a set of directories or disks on nodes that store
+          replicas.
         properties:
           apiVersion:
             description: |-
@@ -67,9 +68,53 @@ spec:
           spec:
             description: Where on the nodes Cask may store data.
             properties:
+              devices:
+                description: Raw disks for the data. When absent, the data is in the
+                  directory.
+                properties:
+                  match:
+                    description: Blank devices to propose in the status. They are
+                      taken only when paths lists them.
+                    properties:
+                      minSize:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: Smallest size.
+                        pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                        x-kubernetes-int-or-string: true
+                      models:
+                        description: Texts of which the model must contain one, in
+                          any letter case.
+                        items:
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      rotational:
+                        description: True for hard disks, false for SSDs.
+                        type: boolean
+                    type: object
+                  paths:
+                    description: |-
+                      Devices to take if they are blank, in /dev/disk/by-id, by-path or by-partlabel. Names
+                      may have the wildcards * and ?. Cask never wipes a device.
+                    items:
+                      maxLength: 280
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: 'a path must look like /dev/disk/by-id/NAME, or be
+                        in by-path or by-partlabel, with only * and ? as wildcards:
+                        names like /dev/sdb change between boots'
+                      rule: self.all(p, p.matches('^/dev/disk/by-(id|path|partlabel)/[^/[:space:][]+$'))
+                type: object
               directory:
-                description: Directory for the data, as an absolute path that is the
-                  same on every selected node.
+                description: |-
+                  Directory for the data, as an absolute path that is the same on every selected node.
+                  With devices it holds only sockets and locks.
                 maxLength: 255
                 pattern: ^/([^/]+/)*[^/]+$
                 type: string
@@ -81,14 +126,27 @@ spec:
                   rule: self == oldSelf
               engine:
                 default: File
-                description: Storage engine that provides extents. File stores each
-                  one as a sparse file.
+                description: |-
+                  Storage engine that provides extents. File stores each one as a sparse file. VhostUser
+                  serves these files through qemu-storage-daemon. SPDK stores logical volumes.
                 enum:
                 - File
+                - VhostUser
+                - SPDK
                 type: string
                 x-kubernetes-validations:
                 - message: the engine of a pool cannot change; create a second pool
                   rule: self == oldSelf
+              evacuate:
+                description: |-
+                  Names of nodes and IDs of disks to empty. They get no new replicas, and each of theirs
+                  is removed when a new one is in sync elsewhere.
+                items:
+                  maxLength: 253
+                  type: string
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
               nodeSelector:
                 description: Label selector for the nodes of the pool. All nodes when
                   absent.
@@ -145,6 +203,11 @@ spec:
                 maximum: 10000
                 minimum: 100
                 type: integer
+              polling:
+                description: |-
+                  Whether busy replicas poll their vhost-user back end, which costs CPU time. A change
+                  applies to a replica when it connects again.
+                type: boolean
               reservePercent:
                 default: 10
                 description: Percentage of the directory's file system that is never
@@ -153,6 +216,56 @@ spec:
                 maximum: 90
                 minimum: 0
                 type: integer
+              spdk:
+                description: How SPDK is run, for that engine.
+                properties:
+                  cpus:
+                    default: "0"
+                    description: Numbers of the CPUs that SPDK runs on, such as "2"
+                      or "2,4-5".
+                    pattern: ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$
+                    type: string
+                  hugepages:
+                    description: Whether that memory is in hugepages of 2 MiB, which
+                      the nodes must have.
+                    type: boolean
+                  image:
+                    description: Image that has spdk_tgt, version 25.05 or later,
+                      in its PATH.
+                    minLength: 1
+                    type: string
+                  memory:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    default: 1Gi
+                    description: Memory that SPDK takes when it starts.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: memory must be at least 1Gi
+                      rule: quantity(string(self)).compareTo(quantity('1Gi')) >= 0
+                  mode:
+                    default: Interrupt
+                    description: Interrupt sleeps when there is no work. Poll keeps
+                      the CPUs busy at all times.
+                    enum:
+                    - Interrupt
+                    - Poll
+                    type: string
+                  protocol:
+                    default: blk
+                    description: Kind of vhost-user device.
+                    enum:
+                    - blk
+                    - scsi
+                    type: string
+                required:
+                - image
+                type: object
+                x-kubernetes-validations:
+                - message: SPDK serves protocol scsi only in mode Poll
+                  rule: self.protocol != 'scsi' || self.mode == 'Poll'
               tolerations:
                 description: |-
                   Taints that do not keep volumes off the pool's nodes. Nodes with other taints that
@@ -203,6 +316,16 @@ spec:
             required:
             - directory
             type: object
+            x-kubernetes-validations:
+            - message: a pool is either a directory or devices; create a second pool,
+                and move the volumes
+              rule: has(self.devices) == has(oldSelf.devices)
+            - message: engine SPDK needs spdk and devices, and spdk is only for that
+                engine
+              rule: 'self.engine == ''SPDK'' ? has(self.spdk) && has(self.devices)
+                : !has(self.spdk)'
+            - message: polling is for the engines VhostUser and SPDK
+              rule: self.engine != 'File' || !has(self.polling) || !self.polling
           status:
             description: What the nodes report.
             properties:
@@ -323,7 +446,7 @@ spec:
                       description: |-
                         Space that can still be promised to volumes on this node, after the pool's reserve
                         and overcommit and what others store on the file system. The operator places no more
-                        than that.
+                        than that. With devices it is that of the disk with the most.
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
                     capacity:
@@ -333,6 +456,88 @@ spec:
                       description: Size of the directory's file system.
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
+                    disks:
+                      description: Disks of a pool of devices, and other devices that
+                        it lists or proposes.
+                      items:
+                        description: PoolDisk is a device of a node.
+                        properties:
+                          available:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Space that can still be promised.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          capacity:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Size of the disk.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          device:
+                            description: Stable path at which the device was seen
+                              last.
+                            type: string
+                          extents:
+                            description: Number of extents.
+                            format: int32
+                            type: integer
+                          free:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Space that is not written.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          id:
+                            description: Identifier that is written on the disk. Only
+                              disks of this pool have one.
+                            type: string
+                          mediaErrors:
+                            description: Number of errors that the device could not
+                              correct, by its own count.
+                            format: int64
+                            type: integer
+                          message:
+                            description: Explanation of the reason, with what to do.
+                            type: string
+                          model:
+                            description: Model of the device.
+                            type: string
+                          promised:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Sum of the extents' full sizes.
+                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                            x-kubernetes-int-or-string: true
+                          reason:
+                            description: Short reason for the state. A Ready disk
+                              with a reason gets no new replicas.
+                            type: string
+                          serial:
+                            description: Serial number of the device.
+                            type: string
+                          since:
+                            description: Since when the disk is Failed or Missing.
+                            format: date-time
+                            type: string
+                          state:
+                            description: Proposed, Foreign, Starting, Ready, Draining,
+                              Failed or Missing.
+                            type: string
+                          wear:
+                            description: Percentage of its rated life that an SSD
+                              has used, if it tells.
+                            format: int32
+                            type: integer
+                        required:
+                        - state
+                        type: object
+                      type: array
+                      x-kubernetes-list-type: atomic
                     extents:
                       description: Number of extents in the directory.
                       format: int32

@@ -236,6 +236,11 @@ spec:
                 maximum: 7
                 minimum: 1
                 type: integer
+              moveToPool:
+                description: |-
+                  Whether replicas in other pools move to pool, one at a time. Otherwise pool applies only
+                  to new replicas.
+                type: boolean
               pool:
                 description: Name of the StoragePool for the replicas. Any pool when
                   empty.
@@ -347,7 +352,8 @@ spec:
                 description: |-
                   How long the node of a replica may be lost before the replica is replaced by a new
                   one on another node. When absent, a replica is replaced only when its node is removed
-                  from the cluster.
+                  from the cluster. The same time applies to a failed or missing disk, for which it is
+                  10 minutes when absent.
                 type: string
                 x-kubernetes-validations:
                 - message: replaceAfter must be at least 1s; omit it to wait indefinitely
@@ -574,6 +580,10 @@ spec:
                   properties:
                     address:
                       description: Address of the replica's Service, as host:port.
+                      type: string
+                    disk:
+                      description: ID of the disk that has the extent, in a pool of
+                        devices.
                       type: string
                     id:
                       description: 'Identifier of the replica, unique within the volume

@@ -197,7 +197,23 @@ tests:
   - {series: 'cask_pool_free_bytes{pool="default", node="full"}', values: '6000x9 4000x190'}
   - {series: 'cask_ioc_faulty_extents{pool="default", node="n1"}', values: '0x200'}
   - {series: 'cask_ioc_faulty_extents{pool="default", node="n2"}', values: '0x5 2x194'}
+  - {series: 'cask_disk_healthy{pool="ssd", node="n1", disk="a", device="d"}', values: '1x5 0x194'}
+  - {series: 'cask_disk_healthy{pool="ssd", node="n1", disk="b", device="d"}', values: '1x200'}
+  - {series: 'cask_disk_free_bytes{pool="ssd", node="n1", disk="b", device="d"}', values: '6x5 4x194'}
+  - {series: 'cask_disk_capacity_bytes{pool="ssd", node="n1", disk="b", device="d"}', values: '100x200'}
   alert_rule_test:
+  - {eval_time: 29m, alertname: CaskDiskNeedsAttention, exp_alerts: []}
+  - eval_time: 45m
+    alertname: CaskDiskNeedsAttention
+    exp_alerts:
+    - exp_labels: {severity: warning, pool: ssd, node: n1, disk: a}
+      exp_annotations:
+        summary: Disk a on node n1 is lost, failing or nearly full.
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdiskneedsattention
+    - exp_labels: {severity: warning, pool: ssd, node: n1, disk: b}
+      exp_annotations:
+        summary: Disk b on node n1 is lost, failing or nearly full.
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdiskneedsattention
   - {eval_time: 39m, alertname: CaskPoolDown, exp_alerts: []}
   - eval_time: 45m
     alertname: CaskPoolDown

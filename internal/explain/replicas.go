@@ -76,6 +76,9 @@ func (f *Facts) replicaCause(r v1alpha1.VolumeReplica) (cause, next string) {
 	if e := f.poolNode(r); e == nil {
 		return fmt.Sprintf("StoragePool %s has no report from the node", r.Pool),
 			fmt.Sprintf("see `kubectl -n cask-system get pods -l %s=%s -o wide`", v1alpha1.LabelPool, r.Pool)
+	} else if d, ok := e.Disk(r.Disk); ok && d.Lost() {
+		return fmt.Sprintf("its disk %s is %s: %s", d.Device, d.State, d.Message),
+			"bring the disk back, or wait: the replica is made again elsewhere after replaceAfter, which is 10 minutes by default"
 	} else if !e.Ready {
 		return fmt.Sprintf("StoragePool %s cannot use its directory there: %s: %s", r.Pool, e.Reason, e.Message), "follow the message"
 	}

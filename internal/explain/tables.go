@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -97,7 +98,32 @@ func Pools(ctx context.Context, c client.Reader, w io.Writer) error {
 	for _, r := range remarks {
 		p.line("%s", r)
 	}
+	p.disks(pools.Items)
 	return p.err
+}
+
+// disks prints the disks of pools of devices, if there are any.
+func (p *printer) disks(pools []v1alpha1.StoragePool) {
+	rows := []string{"", "POOL\tNODE\tDEVICE\tID\tSTATE\tCAPACITY\tAVAILABLE\tEXTENTS\tWEAR\tREASON"}
+	var remarks []string
+	for _, pool := range pools {
+		for _, n := range pool.Status.Nodes {
+			for _, d := range n.AllDisks() {
+				wear := "-"
+				if d.Wear != nil {
+					wear = fmt.Sprint(*d.Wear, "%")
+				}
+				rows = append(rows, strings.Join([]string{pool.Name, n.Name, dash(d.Device), dash(d.ID), d.State,
+					human(d.Capacity), human(d.Available), fmt.Sprint(d.Extents), wear, dash(d.Reason)}, "\t"))
+				if d.Message != "" {
+					remarks = append(remarks, fmt.Sprintf("%s on node %s: %s", cmp.Or(d.Device, d.ID), n.Name, d.Message))
+				}
+			}
+		}
+	}
+	if len(rows) > 2 {
+		p.table(append(rows, remarks...))
+	}
 }
 
 // human rounds bytes to three digits.

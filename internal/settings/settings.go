@@ -48,7 +48,7 @@ var parameters = []parameter{
 	{"clone", false, func(s *spec, v string) error {
 		return oneOf(&s.Clone, v, v1alpha1.CloneBackground, v1alpha1.CloneLinked)
 	}},
-	{"pool", false, func(s *spec, v string) error { return objectName(&s.Pool, v, "StoragePool") }},
+	{"pool", true, func(s *spec, v string) error { return objectName(&s.Pool, v, "StoragePool") }},
 	{"poolSelector", false, func(s *spec, v string) error { return optional(&s.PoolSelector, v, selector) }},
 }
 
@@ -89,6 +89,9 @@ func Parse(class, attributes map[string]string) (s v1alpha1.VolumeSpec, fileSyst
 // not to be used.
 func Change(s *v1alpha1.VolumeSpec, attributes map[string]string) error {
 	online := slices.DeleteFunc(slices.Clone(parameters), func(p parameter) bool { return !p.online })
+	if _, moves := attributes["pool"]; moves {
+		s.PoolSelector, s.MoveToPool = nil, true
+	}
 	if err := set(s, attributes, "VolumeAttributesClass", online); err != nil {
 		return err
 	}

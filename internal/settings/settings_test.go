@@ -178,3 +178,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// TestMove: only the pool of a VolumeAttributesClass moves replicas.
+func TestMove(t *testing.T) {
+	pool := map[string]string{"pool": "ssd"}
+	if s, _, err := Parse(pool, nil); err != nil || s.MoveToPool {
+		t.Errorf("StorageClass: %+v, %v", s, err)
+	}
+	if s, _, err := Parse(map[string]string{"poolSelector": "a=b"}, pool); err != nil || !s.MoveToPool || s.Pool != "ssd" {
+		t.Errorf("VolumeAttributesClass: %+v, %v", s, err)
+	}
+}

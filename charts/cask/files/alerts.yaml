@@ -179,6 +179,15 @@ groups:
       summary: 'StoragePool {{ $labels.pool }} cannot be used on node {{ $labels.node }}.'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskpooldown
 
+  - alert: CaskDiskNeedsAttention
+    expr: min by (pool, node, disk) (cask_disk_healthy == 0 or cask_disk_free_bytes / cask_disk_capacity_bytes < 0.05)
+    for: 5m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Disk {{ $labels.disk }} on node {{ $labels.node }} is lost, failing or nearly full.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdiskneedsattention
+
   - alert: CaskPoolFillingUp
     expr: |
       (

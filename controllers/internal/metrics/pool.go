@@ -16,10 +16,18 @@ var (
 	descFree      = prometheus.NewDesc("cask_pool_free_bytes", "Free space of the file system of the pool directory.", ofNode, nil)
 	descPromised  = prometheus.NewDesc("cask_pool_promised_bytes", "Full size of all replicas in the pool directory.", ofNode, nil)
 	descAvailable = prometheus.NewDesc("cask_pool_available_bytes", "Space that new replicas can get.", ofNode, nil)
+
+	ofDisk          = []string{"pool", "node", "disk", "device"}
+	descDiskHealthy = prometheus.NewDesc("cask_disk_healthy", "1 while the disk works and gives no warning.", ofDisk, nil)
+	descDiskSize    = prometheus.NewDesc("cask_disk_capacity_bytes", "Size of the disk.", ofDisk, nil)
+	descDiskFree    = prometheus.NewDesc("cask_disk_free_bytes", "Free space of the disk.", ofDisk, nil)
+	descDiskWear    = prometheus.NewDesc("cask_disk_wear_ratio", "Part of its rated life that the disk has used.", ofDisk, nil)
+	descDiskErrors  = prometheus.NewDesc("cask_disk_media_errors", "Errors that the disk could not correct, by its own count.", ofDisk, nil)
 )
 
 func init() {
-	described = append(described, descReady, descCapacity, descFree, descPromised, descAvailable)
+	described = append(described, descReady, descCapacity, descFree, descPromised, descAvailable,
+		descDiskHealthy, descDiskSize, descDiskFree, descDiskWear, descDiskErrors)
 }
 
 // pool writes one set for each node. The space of a node that is not ready is left out,
@@ -30,6 +38,11 @@ func (w writer) pool(p *v1alpha1.StoragePool) {
 			return c.Name == n.Name && c.Reason == v1alpha1.ClosedNotReady
 		})
 		w.gauge(descReady, boolean(ready), p.Name, n.Name)
+		for _, d := range n.AllDisks() {
+			if d.ID != "" {
+				w.disk(d, p.Name, n.Name, d.ID, d.Device)
+			}
+		}
 		if !ready {
 			continue
 		}
@@ -38,5 +51,18 @@ func (w writer) pool(p *v1alpha1.StoragePool) {
 		} {
 			w.gauge(d, q.AsApproximateFloat64(), p.Name, n.Name)
 		}
+	}
+}
+
+func (w writer) disk(d v1alpha1.PoolDisk, labels ...string) {
+	w.gauge(descDiskHealthy, boolean(d.Works() && d.Reason == ""), labels...)
+	if !d.Works() {
+		return
+	}
+	w.gauge(descDiskSize, d.Capacity.AsApproximateFloat64(), labels...)
+	w.gauge(descDiskFree, d.Free.AsApproximateFloat64(), labels...)
+	w.gauge(descDiskErrors, float64(d.MediaErrors), labels...)
+	if d.Wear != nil {
+		w.gauge(descDiskWear, float64(*d.Wear)/100, labels...)
 	}
 }

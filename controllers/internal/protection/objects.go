@@ -116,7 +116,7 @@ func (r *Reconciler) shortPool(ctx context.Context, v *v1alpha1.Volume) string {
 		}
 		reserve := int64(max(ptr.Deref(pool.Spec.ReservePercent, 0), leastReserve))
 		for _, n := range pool.Status.Nodes {
-			if n.Name == replica.Node && n.Ready && n.Free.Value() < n.Capacity.Value()/100*reserve {
+			if n := n.On(replica.Disk); n.Name == replica.Node && n.Ready && n.Free.Value() < n.Capacity.Value()/100*reserve {
 				return fmt.Sprintf("pool %s on node %s", pool.Name, n.Name)
 			}
 		}

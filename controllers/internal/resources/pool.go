@@ -36,7 +36,7 @@ func (s Settings) IOC(p *v1alpha1.StoragePool, holding []string) *appsv1.DaemonS
 			},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: nameLabels(labels, v1alpha1.RoleIOC)},
-				Spec:       s.Images.pulled(s.iocPod(p, holding)),
+				Spec:       s.Images.pulled(withEngine(s.iocPod(p, holding), p.Spec)),
 			},
 		},
 	}

@@ -1,0 +1,79 @@
+package poolnode
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/backend"
+	"github.com/cask-storage/cask/internal/blockdev"
+	"github.com/cask-storage/cask/internal/disks"
+	"github.com/cask-storage/cask/internal/logs"
+	"github.com/cask-storage/cask/internal/spdk"
+	"github.com/cask-storage/cask/pkg/ioc"
+)
+
+// stack is the engine that a StoragePool asks for, and its parts. Those that it does not need
+// are nil.
+type stack struct {
+	ioc.PrivateEngine
+	directory *ioc.FileEngine
+	disks     *disks.Pool
+	daemons   *backend.Engine
+	poll      *atomic.Bool
+}
+
+// stackOn puts mounts and sockets in the temporary directory, which the pod shares with SPDK.
+func (a *Agent) stackOn(directory *ioc.FileEngine, spec v1alpha1.StoragePoolSpec) *stack {
+	s := &stack{PrivateEngine: directory, directory: directory}
+	files := a.Base
+	files.Dir = filepath.Join(os.TempDir(), "disks")
+	var format disks.Format = disks.XFS{Files: files}
+	if spec.SPDK != nil {
+		target := &spdk.Target{Dir: os.TempDir(), SCSI: spec.SPDK.Protocol == "scsi"}
+		format, s.poll = target, &target.Poll
+	}
+	if spec.Devices != nil {
+		s.disks = disks.New(disks.Config{Home: directory, Format: format, Links: blockdev.Links, Where: a.diskOf,
+			Retry: 30 * time.Second, Wait: 3 * time.Second, Stuck: 2 * time.Minute, Log: logs.Of(files.Log, nil)})
+		s.PrivateEngine = s.disks
+	}
+	if spec.Engine == v1alpha1.EngineVhostUser {
+		s.daemons = &backend.Engine{PrivateEngine: s.PrivateEngine, User: files.Owner}
+		s.PrivateEngine, s.poll = s.daemons, &s.daemons.Poll
+	}
+	return s
+}
+
+// observe applies the terms, and looks at everything.
+func (s *stack) observe(ctx context.Context, t disks.Terms) observed {
+	o := observed{disks: t.Before.Disks}
+	s.directory.SetLimits(t.Limits)
+	if s.poll != nil {
+		s.poll.Store(t.Pool.Spec.Polling)
+	}
+	if s.disks != nil && t.Pool.Spec.Devices != nil { // the pool may be a new one of the same name
+		var all []v1alpha1.PoolDisk
+		if all, o.problem = s.disks.Refresh(ctx, t); o.problem != nil {
+			return o
+		}
+		o.disks = new(append([]v1alpha1.PoolDisk{}, all...))
+	}
+	if o.status, o.problem = s.Status(ctx); o.problem == nil {
+		o.extents, o.problem = s.List(ctx)
+	}
+	return o
+}
+
+func (s *stack) Close() error {
+	if s.daemons != nil {
+		s.daemons.Close()
+	}
+	if s.disks != nil {
+		s.disks.Close()
+	}
+	return s.directory.Close()
+}

@@ -1,0 +1,74 @@
+package storagepool
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/conditions"
+)
+
+// promisable is the space for new replicas on all disks of a node.
+func promisable(p *v1alpha1.StoragePool, n v1alpha1.PoolNode) (sum resource.Quantity) {
+	if n.Disks == nil && !p.Evacuates(n.Name, "") {
+		return n.Available
+	}
+	for _, d := range n.AllDisks() {
+		if d.Open() {
+			sum.Add(d.Available)
+		}
+	}
+	return sum
+}
+
+// evacuation tells how far spec.evacuate is.
+func evacuation(s *Snapshot, want *v1alpha1.StoragePoolStatus, found *conditions.Set) {
+	names := ptr.Deref(s.Pool.Spec.Evacuate, nil)
+	if len(names) == 0 {
+		meta.RemoveStatusCondition(&want.Conditions, v1alpha1.ConditionEvacuated)
+		return
+	}
+	c := metav1.Condition{Type: v1alpha1.ConditionEvacuated, Status: metav1.ConditionFalse}
+	unknown := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.knows(strings.ToLower(strings.TrimSpace(name))) })
+	switch left, unplaced := s.toMove(); {
+	case unplaced != "":
+		c.Reason, c.Message = v1alpha1.ReasonNoRoom, fmt.Sprintf("replicas left: %d; %s", len(left), unplaced)
+	case len(left) > 0:
+		c.Reason, c.Message = "Moving", fmt.Sprintf("replicas left: %d, of %s; kubectl cask explain shows the progress of each volume", len(left), abbreviate(left))
+	case len(unknown) > 0:
+		c.Reason, c.Message = "UnknownName", "spec.evacuate has "+abbreviate(unknown)+", which is neither a node nor the ID of a disk; correct or remove it"
+	default:
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Empty", "no replica is left on "+abbreviate(names)
+	}
+	found.Add(c)
+}
+
+func (s *Snapshot) knows(name string) bool {
+	return inCluster(s.Nodes, name) || slices.ContainsFunc(s.Pool.Status.Nodes, func(n v1alpha1.PoolNode) bool {
+		_, ok := n.Disk(name)
+		return ok
+	})
+}
+
+// toMove returns the volume of each replica that is left, and why one of them finds no place.
+func (s *Snapshot) toMove() (left []string, unplaced string) {
+	for _, v := range s.Volumes {
+		for _, r := range v.Status.Replicas {
+			if r.Pool != s.Pool.Name || r.Released || !s.Pool.Evacuates(r.Node, r.Disk) {
+				continue
+			}
+			left = append(left, v.Name)
+			if c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced); c != nil && c.Status == metav1.ConditionFalse {
+				unplaced = max(unplaced, c.Message) // the same one in any order
+			}
+		}
+	}
+	slices.Sort(left)
+	return left, unplaced
+}

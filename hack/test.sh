@@ -110,7 +110,7 @@ helm_chart() {
 # do. With -short the longest tests are left to make e2e.
 e2e() {
   cluster_up
-  stage "a real cluster" tests e2e -tags e2e -count 1 -timeout 40m -parallel 5 "$@" ./test/e2e
+  stage "a real cluster" tests e2e -tags e2e -count 1 -timeout 70m -parallel 5 "$@" ./test/e2e
   stage "Kubernetes' storage suite, a subset" storage_suite TestSubset
   [[ " $* " == *" -short "* ]] || stage "the Helm chart" helm_chart
   cluster_down

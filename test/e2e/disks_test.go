@@ -15,6 +15,14 @@ import (
 
 var spdkImage = flag.String("spdk-image", "", "image on the lab's nodes that has spdk_tgt")
 
+const onePool = "{apiVersion: cask.storage/v1alpha1, kind: StoragePool, metadata: {name: %s}, spec: {directory: /var/lib/cask/%[1]s, reservePercent: 1, %s}}"
+
+func storagePool(t *testing.T, name, spec string) {
+	t.Helper()
+	apply(t, fmt.Sprintf(onePool, name, spec))
+	t.Cleanup(func() { kubectl(t, "delete", "storagepool", name, "--timeout=100s") })
+}
+
 // diskPool makes a StoragePool with two loop devices on each node. It returns them by their IDs.
 func diskPool(t *testing.T, name, engine string) map[string]*blockdevtest.Disk {
 	t.Helper()
@@ -26,9 +34,7 @@ func diskPool(t *testing.T, name, engine string) map[string]*blockdevtest.Disk {
 		t.Cleanup(func() { lab(t, "exec", node, "rm", link) })
 		byPath[link] = d
 	}
-	apply(t, fmt.Sprintf(`{apiVersion: cask.storage/v1alpha1, kind: StoragePool, metadata: {name: %s}, `+
-		`spec: {directory: /var/lib/cask/%[1]s, devices: {paths: [/dev/disk/by-id/%[1]s-*]}, engine: %s}}`, name, engine))
-	t.Cleanup(func() { kubectl(t, "delete", "storagepool", name, "--timeout=100s") })
+	storagePool(t, name, fmt.Sprintf("devices: {paths: [/dev/disk/by-id/%s-*]}, engine: %s", name, engine))
 	const fields = "jsonpath={range .status.nodes[*].disks[*]}%s{end}"
 	says(t, 100*time.Second, []string{strings.Repeat("Ready", len(byPath))}, "get", "storagepool", name, "-o", fmt.Sprintf(fields, "{.state}"))
 	for pair := range slices.Chunk(strings.Fields(kubectl(t, "get", "storagepool", name, "-o", fmt.Sprintf(fields, "{.id} {.device} "))), 2) {
@@ -123,6 +129,19 @@ func TestVolumeOnDisks(t *testing.T) {
 	sh(t, ns, "app", "dd if=/data/f iflag=direct bs=1M | md5sum | cmp - /data/sum")
 }
 
+// TestVhostUserOnDirectory: there the IO container is not privileged.
+func TestVhostUserOnDirectory(t *testing.T) {
+	long(t)
+	storagePool(t, "plain", "engine: VhostUser, polling: true")
+	ns := namespace(t)
+	class(t, ns, map[string]string{"replicas": "1", "pool": "plain"})
+	using(t, ns, "app", "", pvc{name: "data"})
+	end := writer(t, ns, "app")
+	snapshot(t, ns, "s")
+	end()
+	says(t, time.Second, []string{"I/O by vhost-user"}, "-n", "cask-system", "logs", "deployment/"+volumeOf(t, ns)+"-rep-r0")
+}
+
 func TestRefusedPools(t *testing.T) {
 	t.Parallel()
 	for spec, want := range map[string]string{
@@ -134,7 +153,7 @@ func TestRefusedPools(t *testing.T) {
 		"polling: true":                                               "polling is for",
 		"engine: SPDK, devices: {}, spdk: {image: a, protocol: scsi}": "only in mode Poll",
 	} {
-		_, err := try("{apiVersion: cask.storage/v1alpha1, kind: StoragePool, metadata: {name: p}, spec: {directory: /p, "+spec+"}}", "create", "--dry-run=server", "-f", "-")
+		_, err := try(fmt.Sprintf(onePool, "p", spec), "create", "--dry-run=server", "-f", "-")
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", spec, err, want)
 		}

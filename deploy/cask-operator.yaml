@@ -755,7 +755,7 @@ spec:
                       the nodes must have.
                     type: boolean
                   image:
-                    description: Image that has spdk_tgt, version 25.05 or later,
+                    description: Image that has spdk_tgt, version 26.01 or later,
                       in its PATH.
                     minLength: 1
                     type: string

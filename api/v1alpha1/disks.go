@@ -52,7 +52,7 @@ type DeviceMatch struct {
 // PoolSPDK describes the container of spdk_tgt in the pod of each IO container.
 // +kubebuilder:validation:XValidation:rule="self.protocol != 'scsi' || self.mode == 'Poll'",message="SPDK serves protocol scsi only in mode Poll"
 type PoolSPDK struct {
-	// Image that has spdk_tgt, version 25.05 or later, in its PATH.
+	// Image that has spdk_tgt, version 26.01 or later, in its PATH.
 	// +kubebuilder:validation:MinLength=1
 	Image string `json:"image"`
 	// Numbers of the CPUs that SPDK runs on, such as "2" or "2,4-5".

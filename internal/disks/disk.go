@@ -102,6 +102,7 @@ func (p *Pool) take(ctx context.Context, t Terms, d *disk) error {
 	}
 	id := t.idPrefix() + uuid.NewString()[len(t.idPrefix()):]
 	p.Log.Info("formatting a blank disk", "device", d.Paths[0], "disk", id)
+	p.starting(d)
 	if err := p.Format.Make(ctx, d.Device, id); err != nil {
 		return err
 	}

@@ -115,6 +115,13 @@ func (p *Pool) run(step func(*disk), d disk, seen blockdev.Device) {
 	}
 }
 
+// starting shows that state during a step that can take long.
+func (p *Pool) starting(d *disk) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.slots[d.Key].state, p.slots[d.Key].problem = v1alpha1.DiskStarting, nil
+}
+
 // twin names another device with the ID of d.
 func (p *Pool) twin(d *disk) string {
 	p.mu.Lock()

@@ -203,6 +203,14 @@ var cases = []struct {
 		e := &w.pool.Status.Nodes[1]
 		e.Ready, e.Reason, e.Message = false, "WrongDirectory", "the disk is not mounted"
 	}, []string{"StoragePool default cannot use its directory there: WrongDirectory: the disk is not mounted."}},
+	{"disks-lost", func(w *world) {
+		for i := 1; i < 3; i++ {
+			w.replica(i, v1alpha1.ReplicaOffline)
+			w.volume.Status.Replicas[i].Disk = "d"
+			w.pool.Status.Nodes[i].Disks = &[]v1alpha1.PoolDisk{{ID: "d", Device: "/dev/disk/by-id/a", State: v1alpha1.DiskMissing, Message: "put the disk back"}}
+		}
+		w.volume.Status.Voters, w.volume.Status.Replicas[2].Leaving = []string{"r0", "r1"}, "DiskLost"
+	}, []string{"its disk /dev/disk/by-id/a is Missing", "so its extent cannot be removed"}},
 	{"no-report", func(w *world) {
 		w.replica(1, v1alpha1.ReplicaOffline)
 		w.pool.Status.Nodes = w.pool.Status.Nodes[:1]

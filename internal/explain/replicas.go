@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -42,12 +43,16 @@ func (f *Facts) leaving(r v1alpha1.VolumeReplica) Finding {
 	if n != nil {
 		_, away = notReadySince(n)
 	}
+	disk, _ := cmp.Or(f.poolNode(r), new(v1alpha1.PoolNode)).Disk(r.Disk)
 	switch {
 	case members.Votes(&f.Volume.Status, r):
 		x.Problem += "it keeps its vote until enough other replicas are in sync."
 	case away && n != nil:
 		x.Problem += "its node is not ready, so the removal of its pod and extent cannot be confirmed."
 		x.Next = "bring the node back, or `kubectl delete node " + r.Node + "`; nothing else is waiting for it"
+	case disk.Lost():
+		x.Problem += "its disk is " + disk.State + ", so its extent cannot be removed."
+		x.Next = disk.Message
 	default:
 		x.Problem += "its pod and its extent are being removed."
 	}

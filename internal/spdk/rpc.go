@@ -78,15 +78,16 @@ var methods = []string{
 	"vhost_create_blk_controller", "vhost_create_scsi_controller", "vhost_scsi_controller_add_target", "vhost_get_controllers", "vhost_delete_controller",
 }
 
-// suitable checks version and methods. SPDK offers few methods while it starts.
+// suitable checks version and methods. SPDK offers few methods while it starts. Before 26.01
+// its AIO devices use RWF_NOWAIT, with which some requests get EAGAIN without end.
 func (t *Target) suitable(ctx context.Context) error {
 	var version struct{ Fields struct{ Major, Minor int } }
 	var offered []string
 	if err := cmp.Or(t.call(ctx, "spdk_get_version", nil, &version), t.call(ctx, "rpc_get_methods", params{"current": true}, &offered)); err != nil {
 		return err
 	}
-	if v := version.Fields; v.Major*100+v.Minor < 2505 {
-		return unavailable(fmt.Errorf("it has version %d.%02d; set spdk.image to 25.05 or later", v.Major, v.Minor))
+	if v := version.Fields; v.Major*100+v.Minor < 2601 {
+		return unavailable(fmt.Errorf("it has version %d.%02d; set spdk.image to 26.01 or later", v.Major, v.Minor))
 	}
 	for _, m := range methods {
 		if !slices.Contains(offered, m) {

@@ -122,7 +122,7 @@ func TestReal(t *testing.T) {
 	}
 }
 
-// TestRecorded: the calls are those that spdk_tgt 25.05 got in TestReal, and its answers are understood.
+// TestRecorded: the calls are those that spdk_tgt 26.01 got in TestReal, and its answers are understood.
 func TestRecorded(t *testing.T) {
 	d, dir := blockdevtest.On(t, blockdevtest.File(t, 1<<30)), spdktest.SocketDir(t)
 	d.Shell(`{ printf SPDKBLOB; head -c 100 /dev/zero; printf namecask-` + id + `; } >$0`)
@@ -144,7 +144,7 @@ func TestRecorded(t *testing.T) {
 
 func TestUnsuitable(t *testing.T) {
 	for version, want := range map[string]string{
-		`{"fields": {"major": 24, "minor": 9}}`: "version 24.09",
+		`{"fields": {"major": 25, "minor": 9}}`: "version 25.09",
 		`{"fields": {"major": 26, "minor": 1}}`: "does not offer bdev_aio_create",
 		`{"fields": `:                           "invalid character",
 	} {

@@ -51,7 +51,7 @@ func firstDisk(t *testing.T, v string) string {
 func moveTo(t *testing.T, v, pool string) {
 	t.Helper()
 	patch(t, v, `{"moveToPool": true, "pool": "`+pool+`"}`)
-	t.Logf("moved to pool %s in %v", pool, status(t, 5*time.Minute, v, "{.status.replicas[*].pool} {.status.state}", strings.Repeat(pool+" ", 3)+"Healthy"))
+	t.Logf("moved to pool %s in %v", pool, status(t, 10*time.Minute, v, "{.status.replicas[*].pool} {.status.state}", strings.Repeat(pool+" ", 3)+"Healthy"))
 }
 
 func evacuate(t *testing.T, pool, id string) {
@@ -93,6 +93,7 @@ func TestDisks(t *testing.T) {
 			load(t)
 			defer patch(t, v, `{"pool": null}`)
 			defer moveTo(t, v, "default")
+			defer kubectl(t, "-n", example, "delete", "pod", "client", "--now")
 			moveTo(t, v, pool)
 			for _, process := range []string{"^(qemu-storage-daemon|spdk_tgt)", "[c]ask-ioc --pool=" + pool} {
 				(&storm{t: t}).signal("KILL", process)

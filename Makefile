@@ -108,7 +108,7 @@ measure-replication: build-target build-replica ## stalls, latencies with a slow
 	@hack/attack.sh measure
 
 .PHONY: bench
-bench: ## what volumes cost here: CPU per operation, IOPS, latencies (BENCH_TIME=3s; build/bench.json, .svg)
+bench: ## what volumes cost here: CPU per operation, IOPS, latencies, pgbench (BENCH_TIME=3s; build/bench.json, .svg)
 	@hack/bench.sh
 
 .PHONY: bench-compare

@@ -2,7 +2,8 @@
 # bench.sh [compare]: what volumes cost on this machine (see hack/bench); results
 # are in build. BENCH_TIME (3s) for each case, BENCH_ROUNDS (1), BENCH_ONLY (a
 # regular expression of cases), BENCH_REPLICAS (1,3), BENCH_FRONTENDS (nvme/tcp,iscsi;
-# compare: nvme/tcp).
+# compare: nvme/tcp). BENCH_LONGHORN names a folder with longhorn, lh-tgtd and lh-tgtadm.
+# As root, and with Debian's postgresql, pgbench is run too (BENCH_DATABASE_TIME, 20s).
 #   bench.sh compare   this tree compared with the commit BASE, taking turns, with benchstat
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
@@ -17,8 +18,16 @@ programs() { make -s -C "$1" build-replica build-target build-kubectl-cask; }
 bench() {
   mkdir -p "$OUT"
   CGO_ENABLED=0 go build -o "$OUT/bench" ./hack/bench
-  "$OUT/bench" -out "$OUT" -time "${BENCH_TIME:-3s}" -rounds "${BENCH_ROUNDS:-$1}" \
+  "$OUT/bench" -out "$OUT" -longhorn "${BENCH_LONGHORN:-}" -time "${BENCH_TIME:-3s}" -rounds "${BENCH_ROUNDS:-$1}" \
     -only "${BENCH_ONLY:-}" -replicas "${BENCH_REPLICAS:-1,3}" -frontends "${BENCH_FRONTENDS:-$2}" "${@:3}"
+}
+
+database() {
+  if [ "$EUID" != 0 ] || ! id postgres >/dev/null 2>&1; then
+    note "no database is measured: that needs root, and apt-get install postgresql"
+    return
+  fi
+  bench 1 nvme/tcp -database -span 4096 -time "${BENCH_DATABASE_TIME:-20s}" -out "$OUT/database"
 }
 
 # compare builds BASE in a work tree of its own.
@@ -40,7 +49,8 @@ compare) compare ;;
 "")
   programs .
   bench 1 nvme/tcp,iscsi
-  step "the table is above; rows in build/bench.json, a plot in build/bench.svg"
+  database
+  step "the tables are above; bench.json and bench.svg are in build and in build/database"
   ;;
 *) die "usage: bench.sh [compare]" ;;
 esac

@@ -30,6 +30,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/cask-storage/cask/internal/slack"
+	"github.com/cask-storage/cask/pkg/attach"
 )
 
 // Row is the result of one case on one system. The names in JSON are frozen.
@@ -86,6 +89,8 @@ type options struct {
 	only     *regexp.Regexp
 	out      string
 	dir      string
+	database bool
+	longhorn string // directory of its programs
 }
 
 func parse() (options, error) {
@@ -103,11 +108,16 @@ func parse() (options, error) {
 	span := flag.Int64("span", 1024, "size of the volumes, MiB")
 	flag.Uint64Var(&o.record, "record", 0, "size of the volumes' records, bytes (default 8192)")
 	flag.BoolVar(&o.encrypt, "encrypt", false, "encrypt the connections between target and replicas")
+	flag.BoolVar(&o.database, "database", false, "measure transactions of PostgreSQL in place of requests (root)")
+	flag.StringVar(&o.longhorn, "longhorn", "", "directory with longhorn, lh-tgtd and lh-tgtadm, to measure that too")
 	flag.DurationVar(&o.time, "time", 3*time.Second, "of each case")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often everything is measured")
 	flag.StringVar(&o.out, "out", "build", "directory of the results")
 	work := flag.String("work", os.TempDir(), "directory for the volumes' data")
 	flag.Parse()
+	if o.database {
+		slack.Set(slack.Go) // as the process that attaches a volume on a node
+	}
 	if len(o.bins) == 0 {
 		o.bins = []string{"cask=bin"}
 	}
@@ -146,12 +156,18 @@ func main() {
 }
 
 func run(ctx context.Context) error {
+	if slices.Equal(os.Args[1:], []string{helperArg}) {
+		return attach.RunHelper(os.Stdin, os.Stdout)
+	}
 	o, err := parse()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.dir)
 	systems, err := o.systems(ctx)
+	if err == nil && o.database {
+		systems, err = o.databases(ctx, systems)
+	}
 	var rows []Row
 	if err == nil {
 		rows, err = o.measure(ctx, systems)
@@ -162,6 +178,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	ratios(os.Stdout, rows)
 	return o.write(rows)
 }
 
@@ -179,6 +196,14 @@ func (o options) systems(ctx context.Context) ([]system, error) {
 			all = append(all, t)
 		case !errors.Is(err, errNotMeant):
 			return all, err
+		}
+	}
+	for _, n := range o.replicas {
+		if o.longhorn != "" {
+			l, err := newLonghorn(ctx, n, o)
+			if all = append(all, l); err != nil {
+				return all, err
+			}
 		}
 	}
 	for _, b := range o.bins {
@@ -202,9 +227,13 @@ func (o options) systems(ctx context.Context) ([]system, error) {
 func (o options) measure(ctx context.Context, systems []system) ([]Row, error) {
 	var rows []Row
 	header()
+	todo := cases
+	if o.database {
+		todo = databaseCases
+	}
 	for round := range o.rounds {
-		for i, w := range cases {
-			fill := i == 0 && round == 0
+		for _, w := range todo {
+			fill := w == cases[0] && round == 0
 			if !fill && !o.only.MatchString(w.String()) {
 				continue
 			}
@@ -236,7 +265,7 @@ func (o options) write(rows []Row) error {
 	if err := os.WriteFile(filepath.Join(o.out, "bench.json"), append(b, '\n'), 0o644); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(o.out, "bench.svg"), plot(rows), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(o.out, "bench.svg"), plot(medians(rows)), 0o644); err != nil {
 		return err
 	}
 	return benchstat(o.out, rows)

@@ -54,11 +54,10 @@ func benchstat(dir string, rows []Row) error {
 
 const (
 	barHeight, barGap, groupGap = 14, 2, 14
-	left, width                 = 260, 620
+	left, width                 = 320, 520
 )
 
-// plot draws CPU time per operation as bars, the newest row of each case and
-// system.
+// plot draws CPU time per operation as bars, of one row for each case and system.
 func plot(rows []Row) []byte {
 	var order []string
 	groups := map[string]map[string]Row{}
@@ -80,14 +79,14 @@ func plot(rows []Row) []byte {
 			long := r.CPU / longest * width
 			fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text><rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`,
 				left-6, y+12, html.EscapeString(name), left, y, long, barHeight, color(r))
-			fmt.Fprintf(&b, `<text x="%.1f" y="%d">%.0f µs, %.0f IOPS</text>`+"\n", left+long+4, y+12, r.CPU, r.IOPS)
+			fmt.Fprintf(&b, `<text x="%.1f" y="%d">%.0f µs, %.0f per second</text>`+"\n", left+long+4, y+12, r.CPU, r.IOPS)
 			y += barHeight + barGap
 		}
 		y += groupGap
 	}
 	head := fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="11">`+
 		`<rect width="100%%" height="100%%" fill="white"/><text x="8" y="20" font-size="14">CPU time of all server processes per operation</text>`+"\n",
-		left+width+140, y+10)
+		left+width+170, y+10)
 	return append([]byte(head), append(b.Bytes(), "</svg>\n"...)...)
 }
 

@@ -50,7 +50,7 @@ func newTgtd(ctx context.Context, path string, o options) (*tgtd, error) {
 		return nil, err
 	}
 	t.servers = []int{t.cmd.Process.Pid}
-	if err := configure(ctx, control, path); err != nil {
+	if err := configure(ctx, "tgtadm", control, "--bstype", "aio", "-b", path); err != nil {
 		return nil, errors.Join(err, t.close())
 	}
 	t.dev, err = initiator.Attach(ctx, initiator.Config{Addr: addr, Target: tgtdNode, Initiator: us, LUN: scsi.LUN(1)})
@@ -60,10 +60,10 @@ func newTgtd(ctx context.Context, path string, o options) (*tgtd, error) {
 	return t, nil
 }
 
-// configure makes a target with one unit on the file at path.
-func configure(ctx context.Context, control, path string) error {
+// configure makes a target with one unit that has these options.
+func configure(ctx context.Context, tgtadm, control string, unit ...string) error {
 	adm := func(args ...string) error {
-		out, err := exec.CommandContext(ctx, "tgtadm", append([]string{"-C", control, "--lld", "iscsi"}, args...)...).CombinedOutput()
+		out, err := exec.CommandContext(ctx, tgtadm, append([]string{"-C", control, "--lld", "iscsi"}, args...)...).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("tgtadm %v: %w: %s", args, err, out)
 		}
@@ -79,7 +79,7 @@ func configure(ctx context.Context, control, path string) error {
 		<-again.C
 	}
 	if err == nil {
-		err = adm("--op", "new", "--mode", "logicalunit", "--tid", "1", "--lun", "1", "--bstype", "aio", "-b", path)
+		err = adm(append([]string{"--op", "new", "--mode", "logicalunit", "--tid", "1", "--lun", "1"}, unit...)...)
 	}
 	if err == nil {
 		err = adm("--op", "bind", "--mode", "target", "--tid", "1", "-I", "ALL")
@@ -89,7 +89,7 @@ func configure(ctx context.Context, control, path string) error {
 
 // run leaves out flushes: this way to its file does not do them.
 func (t *tgtd) run(ctx context.Context, w work) (Row, error) {
-	if w.op == "flush" {
+	if w.op == "flush" || t.o.database {
 		return Row{}, errNotMeant
 	}
 	return t.served.run(ctx, w)

@@ -49,11 +49,11 @@ func newVolume(ctx context.Context, vo volumeOptions) (*caskVolume, error) {
 	if err != nil {
 		return nil, err
 	}
-	dev, err := attach(ctx, st)
+	dev, err := connect(ctx, st)
 	return &caskVolume{served{vo.name, vo.replicas, vo.frontend, append([]int{st.PIDs.Target}, st.PIDs.Replicas...), dev, vo.o}, dir}, err
 }
 
-func attach(ctx context.Context, st local.State) (*ride.Device, error) {
+func connect(ctx context.Context, st local.State) (*ride.Device, error) {
 	if st.ISCSI.Portal != "" {
 		return initiator.Attach(ctx, initiator.Config{Addr: st.ISCSI.Portal, Target: st.ISCSI.Node, Initiator: us})
 	}

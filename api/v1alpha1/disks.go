@@ -66,7 +66,7 @@ type PoolSPDK struct {
 	// Whether that memory is in hugepages of 2 MiB, which the nodes must have.
 	// +optional
 	Hugepages bool `json:"hugepages,omitempty"`
-	// Interrupt sleeps when there is no work. Poll keeps the CPUs busy at all times.
+	// Interrupt lets SPDK sleep when there is no work. Poll keeps the CPUs busy at all times.
 	// +kubebuilder:validation:Enum=Interrupt;Poll
 	// +kubebuilder:default=Interrupt
 	Mode string `json:"mode,omitempty"`

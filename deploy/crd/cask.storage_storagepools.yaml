@@ -247,8 +247,8 @@ spec:
                       rule: quantity(string(self)).compareTo(quantity('1Gi')) >= 0
                   mode:
                     default: Interrupt
-                    description: Interrupt sleeps when there is no work. Poll keeps
-                      the CPUs busy at all times.
+                    description: Interrupt lets SPDK sleep when there is no work.
+                      Poll keeps the CPUs busy at all times.
                     enum:
                     - Interrupt
                     - Poll

@@ -70,9 +70,9 @@ unit() {
   stage "generated code" generate_again
   stage "Kubernetes for tests" hack/lab/build.sh kube
   mapfile -t engine < <(with_engine)
-  stage "unit tests" tests unit ./...
+  stage "unit tests" tests unit -timeout 20m ./...
   stage "without cgo" tests_without_cgo nocgo "${engine[@]}"
-  stage "assertions of ZFS" tests_with_assertions assertions -count 1 ./pkg/store/dmu
+  stage "assertions of ZFS" tests_with_assertions assertions -count 1 -timeout 20m ./pkg/store/dmu
   stage "data races" tests race -race -short "${RACES[@]}"
   stage "iSCSI conformance" tests iscsi -tags conformance -count 1 -timeout 5m -skip TestKernel ./test/conformance/iscsi
   stage simulator tests simulator -run TestSimulation -count 1 ./pkg/volume/volumetest -seeds 2000

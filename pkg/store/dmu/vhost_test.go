@@ -224,6 +224,9 @@ func TestBackEndLost(t *testing.T) {
 		"no vhost-user back end answers": func(b *backEnd) error {
 			dmu.SetBackEndWait(time.Second)
 			pid := b.pid()
+			if pid == 0 {
+				return errors.New("no daemon runs")
+			}
 			return errors.Join(os.Setenv("PATH", ""), syscall.Kill(pid, syscall.SIGKILL))
 		},
 		"output error": func(b *backEnd) error { return unix.Prlimit(b.pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil) },

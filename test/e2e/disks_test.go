@@ -154,7 +154,7 @@ func TestRefusedPools(t *testing.T) {
 		"polling: true":                                               "polling is for",
 		"engine: SPDK, devices: {}, spdk: {image: a, protocol: scsi}": "only in mode Poll",
 	} {
-		_, err := try(fmt.Sprintf(onePool, "p", spec), "create", "--dry-run=server", "-f", "-")
+		_, err := try("---\n"+fmt.Sprintf(onePool, "p", spec), "create", "--dry-run=server", "-f", "-")
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", spec, err, want)
 		}

@@ -67,8 +67,18 @@ func (b *Batch) Flush(w io.Writer) error {
 		return nil
 	}
 	b.tmp = b.iov
-	_, err := b.tmp.WriteTo(w)
+	err := WriteBuffers(w, &b.tmp)
 	clear(b.iov)
 	b.iov, b.arena, b.data = b.iov[:0], b.arena[:0], 0
+	return err
+}
+
+// WriteBuffers is bufs.WriteTo(w), also for a writer outside package net that can write several
+// buffers at once.
+func WriteBuffers(w io.Writer, bufs *net.Buffers) error {
+	if v, ok := w.(interface{ WriteBuffers(net.Buffers) error }); ok {
+		return v.WriteBuffers(*bufs)
+	}
+	_, err := bufs.WriteTo(w)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cask-storage/cask/internal/rawio"
 	"github.com/cask-storage/cask/pkg/accept"
 	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/replication/peer"
@@ -130,7 +131,7 @@ func (s *Server) run(ctx context.Context, l net.Listener) error {
 	})
 	wg.Go(func() { s.scrub(ctx) })   // ends with ctx
 	wg.Go(func() { s.catchUp(ctx) }) // ends with ctx
-	err := s.conns.Serve(ctx, l, accept.Handler[*conn]{Open: s.open, Run: s.serve})
+	err := s.conns.Serve(ctx, rawio.Listener(l), accept.Handler[*conn]{Open: s.open, Run: s.serve})
 	cancel()
 	wg.Wait()
 	s.peers.close()

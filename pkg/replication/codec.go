@@ -11,6 +11,7 @@ import (
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/buffer"
 	"github.com/cask-storage/cask/pkg/history"
+	"github.com/cask-storage/cask/pkg/pdu"
 )
 
 // ErrFrame is the class of every malformed frame: the connection must be
@@ -192,13 +193,13 @@ func decodeMeta(b []byte, m *Message) error {
 }
 
 // pooled says whether n bytes of a message's data are to be in memory that is used
-// again. What a tail holds of it is to be as large as it says.
+// again. Such memory is up to twice as large as the data.
 func pooled(t Type, n uint32) bool {
 	switch t {
 	case Data:
 		return n > 0
 	case Apply, Copy:
-		return n >= 4<<10 && n&(n-1) == 0
+		return n >= 4<<10 && n%(4<<10) == 0
 	}
 	return false
 }
@@ -256,6 +257,5 @@ func WriteMessages(w io.Writer, ms []Message, head []byte) ([]byte, error) {
 		bufs = append(bufs, ms[i].Bufs...)
 		from = ends[i]
 	}
-	_, err := bufs.WriteTo(w)
-	return head, err
+	return head, pdu.WriteBuffers(w, &bufs)
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/cask-storage/cask/internal/rawio"
 )
 
 // patience is how long one try may take. A network that connects pods answers in
@@ -22,7 +24,7 @@ func Again(d net.Dialer) func(ctx context.Context, network, address string) (net
 			c, err := d.DialContext(ctx, network, address)
 			var late net.Error
 			if err == nil || ctx.Err() != nil || !errors.As(err, &late) || !late.Timeout() {
-				return c, err
+				return rawio.Conn(c), err
 			}
 		}
 	}

@@ -5,13 +5,14 @@ import (
 	"net"
 	"time"
 
+	"github.com/cask-storage/cask/internal/rawio"
 	"github.com/cask-storage/cask/pkg/accept"
 )
 
 // Serve accepts connections from ln until ctx is done or the Target is closed. Then it
 // closes ln and every connection that it accepted, waits for them, and returns nil.
 func (t *Target) Serve(ctx context.Context, ln net.Listener) error {
-	return t.conns.Serve(ctx, ln, accept.Handler[*conn]{
+	return t.conns.Serve(ctx, rawio.Listener(ln), accept.Handler[*conn]{
 		Open: func(nc net.Conn) *conn { return newConn(t, nc) },
 		Run:  func(ctx context.Context, c *conn) { c.serve(ctx) },
 		Tick: t.enforce,

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cask-storage/cask/internal/rawio"
 	"github.com/cask-storage/cask/pkg/accept"
 )
 
@@ -18,7 +19,7 @@ func (t *Target) Serve(ctx context.Context, ln net.Listener) error {
 		defer close(stepped)
 		s.stepper()
 	}()
-	return t.conns.Serve(ctx, ln, accept.Handler[*conn]{
+	return t.conns.Serve(ctx, rawio.Listener(ln), accept.Handler[*conn]{
 		Open: func(nc net.Conn) *conn { return newConn(t, s, nc) },
 		Run:  func(ctx context.Context, c *conn) { c.serve(ctx) },
 		Tick: t.enforce,

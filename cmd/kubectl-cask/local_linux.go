@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/cask-storage/cask/internal/logs"
+	"github.com/cask-storage/cask/internal/procs"
+	"github.com/cask-storage/cask/internal/slack"
 	"github.com/cask-storage/cask/pkg/attach"
 	"github.com/cask-storage/cask/pkg/local"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -226,10 +228,12 @@ func localSupervise(b *background) *cobra.Command {
 
 func localServe(b *background) *cobra.Command {
 	return &cobra.Command{Use: "serve-attach", Hidden: true, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+		slack.Set(slack.Go)
 		o, err := b.start(localHelper(b).Use)
 		if err != nil {
 			return err
 		}
+		go procs.Fit(c.Context(), procs.CPU) // ends with the command
 		return local.AttachServer{Dir: b.dir, Helper: append([]string{o.Exe}, o.Args...)}.Run(c.Context())
 	}}
 }

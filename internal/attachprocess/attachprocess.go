@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/procs"
 	"github.com/cask-storage/cask/pkg/attach"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 	"github.com/cask-storage/cask/pkg/attach/fabrics"
@@ -91,6 +92,7 @@ func (c Child) Run(ctx context.Context) error {
 	if err := attach.PrepareProcess(); err != nil {
 		c.Log.Warn("this process may be slow, or killed, when memory is short", "err", err)
 	}
+	go procs.Fit(context.WithoutCancel(ctx), procs.CPU) // ends with the process
 	return agent.RunChild(context.WithoutCancel(ctx), agent.ChildOptions{
 		Dir: c.Dir, Open: initiator.Opener(c.Log), Helper: c.Helper, Ready: os.NewFile(agent.ReadyFD, "ready"),
 		Secrets: os.NewFile(agent.SecretsFD, "secrets"), ConnectTimeout: connectTimeout, Log: c.Log,

@@ -34,6 +34,9 @@
 // other write held off. Requests larger than the Device's MaxTransfer are
 // split. fsync is Flush, punching a hole Unmap, zeroing a range WriteZeroes.
 //
+// While a few writes and a flush take turns, as in a database, the writes are
+// sent with FUA. Their flush then has nothing to do, and is answered here.
+//
 // # A dead target
 //
 // is the Device's business: it holds a request until it can be done. This
@@ -42,8 +45,8 @@
 //
 // # Concurrency
 //
-// Functions and methods may be called from any goroutine. Attachment owns two
-// goroutines, the server and the one that waits for it; both end with the
-// FUSE connection, and Close waits for them. At most maxBackground requests
+// Functions and methods may be called from any goroutine. Attachment owns the
+// server's goroutines and one that follows the size; all end with the
+// FUSE connection, and Close waits for that. At most maxInflight requests
 // of at most maxRequest bytes are in flight.
 package attach

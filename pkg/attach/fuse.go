@@ -5,10 +5,8 @@ package attach
 import (
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -21,9 +19,8 @@ const (
 	fileInode   = 2
 	blockUnit   = 512     // of st_blocks
 	maxRequest  = 1 << 20 // the kernel's own cap on a FUSE request
-	maxInflight = 48 << 20
-	// maxBackground requests are in flight at once; the loop device's own
-	// queue has 128.
+	maxInflight = 48      // requests that are being answered
+	// maxBackground requests may wait for that; the loop device's own queue has 128.
 	maxBackground = 64
 	// forever is the validity of attributes: the loop driver asks for the
 	// inode's identity, which must be had when the server is gone too.
@@ -240,21 +237,4 @@ func mountConn(conn int, name string) (root int, err error) {
 		return -1, fmt.Errorf("fsmount: %w", err)
 	}
 	return root, nil
-}
-
-// newServer makes the server of a connection; it does not serve yet.
-func newServer(t *tree, conn int) (*fuse.Server, error) {
-	return fuse.NewServer(t, "/dev/fd/"+strconv.Itoa(conn), &fuse.MountOptions{
-		MaxWrite: maxRequest, MaxBackground: maxBackground, MaxInflightRequestBytes: maxInflight,
-		ExtraCapabilities: fuse.CAP_ASYNC_DIO, DisableXAttrs: true, DisableReadDirPlus: true, DisableSplice: true,
-		Name: "cask", Logger: log.New(fuseLog{t.log}, "", 0),
-	})
-}
-
-// fuseLog brings what go-fuse prints into the structured log.
-type fuseLog struct{ log *slog.Logger }
-
-func (l fuseLog) Write(p []byte) (int, error) {
-	l.log.Warn("fuse", "message", strings.TrimSpace(string(p)))
-	return len(p), nil
 }

@@ -2,18 +2,13 @@
 
 package attach
 
-import (
-	"fmt"
-	"time"
-
-	"github.com/hanwen/go-fuse/v2/fuse"
-)
+import "time"
 
 // followEvery is how often the device is looked at for a larger size.
 const followEvery = time.Second
 
 // follow has the loop device grow with the volume. What fails is tried again.
-func (a *Attachment) follow(srv *fuse.Server, f *file) {
+func (a *Attachment) follow(srv *server, f *file) {
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
 	told := f.size.Load()
@@ -39,9 +34,9 @@ func (a *Attachment) follow(srv *fuse.Server, f *file) {
 
 // grow has the kernel forget the file's size, which it would keep, and the
 // loop driver ask for it.
-func (a *Attachment) grow(srv *fuse.Server) error {
-	if st := srv.InodeNotify(fileInode, -1, 0); st != fuse.OK {
-		return fmt.Errorf("tell the kernel that the file has changed: %v", st)
+func (a *Attachment) grow(srv *server) error {
+	if err := srv.forget(); err != nil {
+		return err
 	}
 	return a.helper.grow(a.dev)
 }

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/cask-storage/cask/pkg/attach/loop"
@@ -74,7 +73,6 @@ func Serve(ctx context.Context, o Options) (*Attachment, error) {
 	srv, err := newServer(newTree(o, f), conn)
 	if err != nil {
 		unix.Close(root)
-		unix.Close(conn)
 		return nil, fmt.Errorf("serve FUSE for volume %s: %w", o.Name, err)
 	}
 	a := &Attachment{helper: o.Helper, log: o.Log, name: o.Name, ended: make(chan struct{})}
@@ -118,9 +116,9 @@ func backingBelow(root int, name string) (loop.Backing, error) {
 	return loop.Backing{Dev: unix.Mkdev(st.Dev_major, st.Dev_minor), Inode: fileInode, Name: name}, nil
 }
 
-func (a *Attachment) serve(srv *fuse.Server) {
+func (a *Attachment) serve(srv *server) {
 	defer close(a.ended)
-	srv.Serve()
+	srv.serve()
 }
 
 // DevicePath is /dev/loopN.

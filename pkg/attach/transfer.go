@@ -24,6 +24,8 @@ type file struct {
 	// mu is held shared by aligned writes and alone by a
 	// read-modify-write.
 	mu sync.RWMutex
+
+	commits commits
 }
 
 func newFile(dev block.Device) (*file, error) {
@@ -139,13 +141,24 @@ func (f *file) zero(op block.Op, e block.Extent) error {
 	return nil
 }
 
-func (f *file) flush() error { return f.do(&block.Request{Op: block.OpFlush}) }
+func (f *file) flush() error {
+	return f.commits.flush(func() error { return f.do(&block.Request{Op: block.OpFlush}) })
+}
+
+// submit starts r. Its result goes to done, which has room for it.
+func (f *file) submit(r *block.Request, done chan<- error) {
+	r.FUA = r.Op == block.OpWrite && f.commits.fua()
+	r.Done = func(r *block.Request, err error) {
+		f.commits.ended(r, err)
+		done <- err
+	}
+	f.dev.Submit(r)
+}
 
 // do submits one request and waits for it.
 func (f *file) do(r *block.Request) error {
 	done := make(chan error, 1)
-	r.Done = func(_ *block.Request, err error) { done <- err }
-	f.dev.Submit(r)
+	f.submit(r, done)
 	return <-done
 }
 
@@ -163,10 +176,7 @@ func (f *file) transfer(op block.Op, e block.Extent, bufs [][]byte) error {
 	done := make(chan error, n)
 	for off := e.Off; off < e.End(); off += most {
 		part := block.Extent{Off: off, Len: min(most, e.End()-off)}
-		f.dev.Submit(&block.Request{
-			Op: op, Extent: part, Bufs: slice(bufs, part.Off-e.Off, part.Len),
-			Done: func(_ *block.Request, err error) { done <- err },
-		})
+		f.submit(&block.Request{Op: op, Extent: part, Bufs: slice(bufs, part.Off-e.Off, part.Len)}, done)
 	}
 	var first error
 	for range n {

@@ -61,7 +61,7 @@ type Limits struct {
 // Fixed limits.
 const (
 	adminDepth    = 32       // entries of the admin queue
-	maxInCapsule  = 16 << 10 // in-capsule data of an I/O queue
+	maxInCapsule  = 64 << 10 // in-capsule data of an I/O queue; a commit with more needs a round trip more
 	adminCapsule  = 8 << 10  // in-capsule data of an admin queue, set by the specification
 	maxH2CData    = 1 << 20  // data of one H2CData PDU
 	asyncEvents   = 4        // Asynchronous Event Requests held

@@ -65,9 +65,13 @@ func Run(ctx context.Context, c Config) error {
 	return errors.Join(err, probesErr)
 }
 
+// tailBytes is more than a target's window and one operation (volume.Bounds). A longer tail
+// would only spare a replica that lags a short rebuild, when the target ends just then.
+const tailBytes = 6 << 20
+
 // Core is the configuration of the replica itself.
 func (c Config) Core(ctx context.Context) (replica.Config, error) {
-	cfg := replica.Config{Identity: c.Identity, Scrub: replica.ScrubConfig{Every: c.ScrubEvery}, Keys: c.Keys, Log: c.Log}
+	cfg := replica.Config{Identity: c.Identity, Scrub: replica.ScrubConfig{Every: c.ScrubEvery}, Keys: c.Keys, Log: c.Log, TailBytes: tailBytes}
 	err := c.back(ctx, &cfg)
 	return cfg, err
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// The limits of the tail. A target drops a replica that lags further behind than
-// volume.Backlog…, and those limits are smaller. So the replica that has the most
+// The default limits of the tail. A target drops a replica that lags further behind than
+// volume.Backlog…, and those limits are smaller. So with these, the replica that has the most
 // operations always still holds the ones that other replicas miss.
 const (
 	TailBytes = 24 << 20

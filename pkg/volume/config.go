@@ -10,7 +10,7 @@ import (
 type Time time.Duration
 
 // Bounds limit what a target holds and moves. The window must be smaller than the backlog,
-// and the backlog smaller than a replica's tail (replica.TailBytes, TailOps).
+// and smaller than a replica's tail (replica.Config).
 type Bounds struct {
 	WindowBytes  int // operations that are not acknowledged
 	WindowOps    int
@@ -26,7 +26,7 @@ type Bounds struct {
 
 // DefaultBounds are those of every target outside the simulator.
 func DefaultBounds() Bounds {
-	return Bounds{WindowBytes: 8 << 20, WindowOps: 1024, BacklogBytes: 16 << 20, BacklogOps: 4096, CopyChunk: 256 << 10, CopyNote: 128 << 20,
+	return Bounds{WindowBytes: 4 << 20, WindowOps: 1024, BacklogBytes: 16 << 20, BacklogOps: 4096, CopyChunk: 256 << 10, CopyNote: 128 << 20,
 		CopyLeast: 8 << 20, CopyMost: 2 << 30, VerifyRegion: 32 << 20, VerifyPiece: 512 << 10}
 }
 

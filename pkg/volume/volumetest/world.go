@@ -81,11 +81,11 @@ const (
 	liveness   = 120_000 * ms
 )
 
-// These bounds are so small that runs reach them. Window < backlog < tail.
+// These bounds are so small that runs reach them. Window < tail < backlog.
 var bounds = volume.Bounds{WindowOps: 24, WindowBytes: 24 * blockSize, BacklogOps: 60, BacklogBytes: 60 * blockSize, CopyChunk: 2 * blockSize, CopyNote: 4 * blockSize,
 	CopyLeast: 40 * blockSize, CopyMost: 4000 * blockSize, VerifyRegion: 8 * blockSize, VerifyPiece: 4 * blockSize}
 
-const tailOps = 100
+const tailOps = 36
 
 // event happens at a time. Events of the same time happen in the order in which they were
 // scheduled.

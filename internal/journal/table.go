@@ -1,0 +1,157 @@
+package journal
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/cask-storage/cask/pkg/store"
+)
+
+// Record is one record of the volume, with all of its content.
+type Record struct {
+	Number uint64 // its offset in the volume, in records
+	Data   []byte
+	// Rewritten says that the pool never sees some content that the record had.
+	Rewritten bool
+}
+
+// slot is a record in a table.
+type slot struct {
+	Record
+	written  bool // false: it is being filled, and readers do not see it
+	from, to int  // the bytes that have changed since the last append
+}
+
+// table has the records that some consecutive writes have changed.
+type table struct {
+	key    Key
+	size   uint64 // of a record
+	memory []byte // nil before the first record
+	slots  []slot
+	index  map[uint64]int  // of slots, by Number
+	groups map[uint64]bool // the pool has checked them: see groupSize
+	mark   Mark
+	since  time.Time // of the first write; zero: there is none
+
+	changed  []int // the slots that have changed since the last append
+	unstable int   // bytes of their entries and data
+	appended int   // bytes of its half of the ring that are in use
+
+	done chan struct{} // closed when its write-back has ended
+}
+
+// So many records in a row have one indirect block, of so many bytes.
+const (
+	groupSize  = 64
+	groupBytes = 8 << 10
+)
+
+func newTable(key Key, size uint64) *table {
+	return &table{key: key, size: size, index: map[uint64]int{}, groups: map[uint64]bool{}, appended: page, done: make(chan struct{})}
+}
+
+func (t *table) empty() bool { return t.since.IsZero() }
+
+// find returns the content of a record, or nil. t may be nil.
+func (t *table) find(number uint64) []byte {
+	if t != nil {
+		if i, ok := t.index[number]; ok && t.slots[i].written {
+			return t.slots[i].Data
+		}
+	}
+	return nil
+}
+
+// span returns the first record of op, and the one after its last.
+func (t *table) span(op *store.Op) (first, end uint64) {
+	return op.Extent.Off / t.size, (op.Extent.End() + t.size - 1) / t.size
+}
+
+// lacks counts the records of op that have no slot.
+func (t *table) lacks(op *store.Op) (n int) {
+	for r, end := t.span(op); r < end; r++ {
+		if _, ok := t.index[r]; !ok {
+			n++
+		}
+	}
+	return n
+}
+
+// reserve gives the records of op slots. A record that op changes in part needs its old content:
+// from the table before, or else from the pool. reserve adds to load what to ask the pool for.
+func (t *table) reserve(op *store.Op, before *table, load []Record) []Record {
+	for r, end := t.span(op); r < end; r++ {
+		if _, ok := t.index[r]; ok {
+			continue
+		}
+		data := t.memory[uint64(len(t.slots))*t.size:][:t.size]
+		t.index[r] = len(t.slots)
+		t.slots = append(t.slots, slot{Record: Record{Number: r, Data: data}})
+		partial := r*t.size < op.Extent.Off || (r+1)*t.size > op.Extent.End()
+		if partial && copy(data, before.find(r)) == 0 {
+			load = append(load, Record{Number: r, Data: data})
+		} else if !t.groups[r/groupSize] {
+			load = append(load, Record{Number: r})
+		}
+		t.groups[r/groupSize] = true
+	}
+	return load
+}
+
+// cancel gives up the slots that were reserved and not written.
+func (t *table) cancel() {
+	for n := len(t.slots) - 1; n >= 0 && !t.slots[n].written; n-- {
+		delete(t.index, t.slots[n].Number)
+		t.slots = t.slots[:n]
+	}
+	clear(t.groups)
+}
+
+// write performs op, whose records have slots.
+func (t *table) write(op *store.Op) {
+	for off, data := op.Extent.Off, op.Data; len(data) > 0; {
+		i, from := t.index[off/t.size], int(off%t.size)
+		s := &t.slots[i]
+		n := copy(s.Data[from:], data)
+		s.Rewritten, s.written = s.written, true
+		if s.to == 0 {
+			t.changed = append(t.changed, i)
+			t.unstable += entrySize
+			s.from, s.to = from, from
+		}
+		t.unstable -= s.to - s.from
+		s.from, s.to = min(s.from, from), max(s.to, from+n)
+		t.unstable += s.to - s.from
+		off, data = off+uint64(n), data[n:]
+	}
+	t.mark = Mark{max(t.mark.Seq, op.Seq), op.Seq == 0}
+}
+
+// nextAppend is the size of the next append, with padding.
+func (t *table) nextAppend() int { return padded(headSize + t.unstable) }
+
+// encode puts what has changed since the last append into b, and returns the append.
+func (t *table) encode(b []byte, number uint64) []byte {
+	h := head{key: t.key, number: number, mark: t.mark, entries: len(t.changed), size: headSize + t.unstable}
+	entry, data := b[headSize:], b[headSize+h.entries*entrySize:]
+	for _, i := range t.changed {
+		s := &t.slots[i]
+		le.PutUint64(entry, s.Number*t.size+uint64(s.from))
+		le.PutUint64(entry[8:], uint64(s.to-s.from))
+		entry, data = entry[entrySize:], data[copy(data, s.Data[s.from:s.to]):]
+		s.from, s.to = 0, 0
+	}
+	t.changed, t.unstable = t.changed[:0], 0
+	return h.seal(b)
+}
+
+// records lists the records, ascending.
+func (t *table) records() []Record {
+	out := make([]Record, len(t.slots))
+	for i := range t.slots {
+		out[i] = t.slots[i].Record
+	}
+	slices.SortFunc(out, func(a, b Record) int { return cmp.Compare(a.Number, b.Number) })
+	return out
+}

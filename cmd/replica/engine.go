@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/dmu"
@@ -26,4 +29,23 @@ func (o options) opened(s *dmu.Store, err error) (store.Store, error) {
 	}
 	o.Log.Info("extent is open", "store", s.Describe())
 	return s, nil
+}
+
+// replayExtent opens and closes the extent of --replay. Then its pool has everything.
+func (o options) replayExtent(out io.Writer) error {
+	o.engine.Path, o.engine.NoJournal = o.replay, true
+	s, err := dmu.Open(o.engine)
+	if err != nil {
+		return err
+	}
+	mark := s.Info().Mark
+	lost, err := s.Lost()
+	if err = errors.Join(err, s.Close()); err != nil {
+		return err
+	}
+	if len(lost) > 0 {
+		fmt.Fprintf(out, "These bytes could not be read, and are zeroes now: %v\n", lost)
+	}
+	_, err = fmt.Fprintf(out, "%s has the operations up to %d. Stock ZFS can import it.\n", o.replay, mark)
+	return err
 }

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -18,14 +19,15 @@ import (
 	"github.com/cask-storage/cask/pkg/store/dmu"
 )
 
-// gcPercent: Go's heap is mostly the tail of operations, which costs nothing to
-// look through; at the default it would grow to twice the tail.
+// gcPercent: Go's heap is mostly the tail of operations and the journal's tables, which
+// cost nothing to look through; at the default it would grow to twice their size.
 const gcPercent = 20
 
 type options struct {
 	replicaprocess.Config
 	log    logs.Options
 	engine dmu.Options
+	replay string // path of an extent
 }
 
 func main() {
@@ -36,6 +38,13 @@ func main() {
 		os.Exit(2)
 	}
 	o.Log = o.log.Start(os.Stderr)
+	if o.replay != "" {
+		if err := o.replayExtent(os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, "cask-replica:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	o.OpenStore, o.CreateStore = o.open, o.create
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -61,18 +70,31 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 	blockSize := f.Uint("block-size", dmu.DefaultBlockSize, "record size of a new volume in bytes, a power of two")
 	f.TextVar(&o.engine.IO, "io-engine", dmu.IOAuto, "io_uring, aio, threads, or auto: the first of them that the kernel and seccomp allow")
 	f.DurationVar(&o.ScrubEvery, "scrub-every", 30*24*time.Hour, "time from the end of one scrub to the start of the next; 0: no scrubs, and a running one is paused")
+	f.BoolVar(&o.engine.NoJournal, "no-journal", false, "make writes stable by ZFS's intent log instead of the journal; slower")
+	f.StringVar(&o.replay, "replay", "", "bring this extent's file up to date after a crash, so that stock ZFS imports it, and end")
+	f.BoolVar(&o.engine.AcceptLoss, "accept-loss", false, "with --replay: if the journal is damaged, keep the writes before the damage and give up the rest")
 	o.Keys.Flags(f)
 	o.log.Flags(f)
 	version.Flag(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	if o.Volume == "" || o.Replica == "" || o.PoolDir == "" && o.Place == "" && o.Dataset == "" {
-		err := fmt.Errorf("cask-replica: give --volume, --replica and --extent-dir, --pool-dir or --zvol")
+	if err := o.check(); err != nil {
 		fmt.Fprintln(f.Output(), err)
 		return o, err
 	}
 	o.BlockSize = uint32(*blockSize)
 	o.engine.BlockSize, o.engine.Compression = o.BlockSize, o.Compression
 	return o, nil
+}
+
+func (o options) check() error {
+	switch {
+	case o.replay != "":
+	case o.engine.AcceptLoss:
+		return errors.New("cask-replica: --accept-loss needs --replay FILE")
+	case o.Volume == "" || o.Replica == "" || o.PoolDir == "" && o.Place == "" && o.Dataset == "":
+		return errors.New("cask-replica: give --volume, --replica and --extent-dir, --pool-dir or --zvol")
+	}
+	return nil
 }

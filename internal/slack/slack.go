@@ -21,7 +21,7 @@ import (
 // processors: as long as that, or until there are more of them (package procs).
 const (
 	Go  = 2 * time.Millisecond
-	Cgo = time.Millisecond
+	Cgo = 4 * time.Millisecond
 )
 
 // tried is set in the environment of a process that was started again.

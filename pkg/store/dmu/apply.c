@@ -9,9 +9,6 @@
  */
 #define	TX_BYTES	(1ULL << 20)
 
-/* Threads that apply batches. Each suspended pool may keep one without end. */
-#define	APPLIERS	1024
-
 static void
 write_one(cask_vol *v, const op_t *op, int zeroes, dmu_tx_t *tx)
 {
@@ -117,6 +114,7 @@ cask_apply(cask_vol *v, const uint64_t *words, uint64_t n, uint64_t *done,
 	int e = 0;
 
 	*done = 0;
+	v->settled = 0;
 	while (e == 0 && *done < n) {
 		const op_t *op = &ops[*done];
 		uint64_t count = 1;
@@ -139,48 +137,4 @@ cask_apply(cask_vol *v, const uint64_t *words, uint64_t n, uint64_t *done,
 			*done += count;
 	}
 	return (e);
-}
-
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static taskq_t *appliers;
-
-static void
-start_appliers(void)
-{
-	appliers = taskq_create("cask-apply", APPLIERS, 0, 0, 0, 0);
-}
-
-typedef struct {
-	away_t away;
-	cask_vol *vol;
-	const uint64_t *ops;
-	uint64_t n;
-} apply_t;
-
-static void
-apply_away(void *arg)
-{
-	static __thread int later;
-	apply_t *a = arg;
-
-	/* the threads that acknowledge the next operations go first */
-	if (!later) {
-		later = 1;
-		(void) nice(5);
-	}
-	a->away.answer = cask_apply(a->vol, a->ops, a->n, &a->away.done, 1);
-	away_end(&a->away);
-}
-
-void
-cask_apply_start(cask_vol *v, const uint64_t *ops, uint64_t n, uint64_t number)
-{
-	apply_t *a = malloc(sizeof (*a));
-
-	VERIFY3P(a, !=, NULL);
-	*a = (apply_t){ .away.ended.number = number, .vol = v, .ops = ops,
-	    .n = n };
-	(void) pthread_once(&once, start_appliers);
-	VERIFY(taskq_dispatch(appliers, apply_away, a, TQ_SLEEP) !=
-	    TASKQID_INVALID);
 }

@@ -60,30 +60,17 @@ func (s *Store) applyHere(ops []store.Op) (int, C.int) {
 	return int(*done), e
 }
 
-// applyAway has a thread of C's perform ops, at least one. Their data stays pinned until
-// that has ended, even if the pool is suspended meanwhile.
+// applyAway has a thread of C's perform ops, at least one.
 func (s *Store) applyAway(ops []store.Op) (int, C.int) {
 	pins := new(runtime.Pinner)
 	words := encode(ops, pins)
-	pins.Pin(&words[0])
-	ended := make(chan answer, 1)
-	s.calls.Add(1) // Close waits unless the pool is suspended
-	call := s.inside.begin()
-	number := calling.begin(func(a answer) {
-		pins.Unpin()
-		s.inside.end(call)
-		ended <- a
-		s.calls.Done()
-	})
-	C.cask_apply_start(s.vol, (*C.uint64_t)(unsafe.Pointer(&words[0])), C.uint64_t(len(ops)), number)
-	select {
-	case a := <-ended:
-		staying.drop(words[a.done*C.CASK_OP_WORDS:])
-		return a.done, a.code
-	case <-s.suspended:
+	a := s.away(C.cask_call{kind: C.CASK_CALL_APPLY, n: C.uint64_t(len(ops))}, words, pins)
+	if a.code == C.CASK_SUSPENDED {
 		leaveData(ops)
-		return 0, C.CASK_SUSPENDED
+		return 0, a.code
 	}
+	staying.drop(words[a.done*C.CASK_OP_WORDS:])
+	return a.done, a.code
 }
 
 // leaveData keeps the memory of ops from being used again: a call that was given up may still

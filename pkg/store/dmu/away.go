@@ -12,7 +12,9 @@ import "C"
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"sync"
+	"unsafe"
 )
 
 // calls are calls into C for which no goroutine waits there. A call into C keeps one of
@@ -50,6 +52,31 @@ var watchCalls = sync.OnceValue(func() error {
 	}()
 	return nil
 })
+
+// away has a thread of C's do a call, and waits for it. words, and what pins has, stay pinned
+// until the call has ended, even if it is given up because the pool is suspended.
+func (s *Store) away(call C.cask_call, words []uint64, pins *runtime.Pinner) answer {
+	var first *C.uint64_t
+	if len(words) > 0 {
+		first = (*C.uint64_t)(unsafe.Pointer(&words[0]))
+		pins.Pin(first)
+	}
+	ended := make(chan answer, 1)
+	s.calls.Add(1) // Close waits unless the pool is suspended
+	inside := s.inside.begin()
+	C.cask_start(s.vol, call, first, calling.begin(func(a answer) {
+		pins.Unpin()
+		s.inside.end(inside)
+		ended <- a
+		s.calls.Done()
+	}))
+	select {
+	case a := <-ended:
+		return a
+	case <-s.suspended:
+		return answer{code: C.CASK_SUSPENDED}
+	}
+}
 
 // begin returns the number of a new call. then gets its answer.
 func (g *calls) begin(then func(answer)) C.uint64_t {

@@ -44,7 +44,7 @@ each_partial(cask_vol *v, const op_t *ops, uint64_t n,
 	}
 }
 
-static void
+void
 prefetch_indirect(cask_vol *v, uint64_t blkid, void *arg)
 {
 	(void) arg;

@@ -118,6 +118,8 @@ visit(spa_t *spa, zilog_t *zilog, const blkptr_t *bp,
 	collect_t *c = arg;
 
 	(void) spa, (void) zilog;
+	if (zb->zb_object == RING_OBJ)	/* damage there does not matter */
+		return (TRAVERSE_VISIT_NO_CHILDREN);
 	if (zb->zb_object != DATA_OBJ || zb->zb_level < 0 || bp == NULL)
 		return (0);
 	if (zb->zb_level > 0 && !BP_IS_HOLE(bp))

@@ -26,6 +26,9 @@ func (s *Store) changed(since history.Seq, limit int) ([]block.Extent, error) {
 		return nil, err
 	}
 	defer s.leave()
+	if err := s.journal.Drain(); err != nil {
+		return nil, err
+	}
 	txg := s.snaps.txgOf(since)
 	return s.listed(since, limit, func(pairs *C.uint64_t, n *C.uint64_t) C.int {
 		return C.cask_changed(s.vol, C.uint64_t(since), C.uint64_t(txg), pairs, C.uint64_t(limit), n)

@@ -48,7 +48,7 @@ func TestCompression(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		taken[how] = allocated(t, o.Path)
+		taken[how] = allocated(t, o.Path) - dmu.RingBytes
 		if out := zdb(t, o, "-bcc", o.Pool); !bytes.Contains(out, []byte("No leaks")) {
 			t.Errorf("%s: zdb -bcc: %s", how, out)
 		}

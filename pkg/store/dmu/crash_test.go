@@ -25,13 +25,39 @@ import (
 )
 
 const (
-	crashSize = 160 << 20 // some unmaps take more than one transaction
-	crashMost = 168 << 20 // it grows to that
-	crashEnv  = "DMU_TEST_CRASH"
+	crashGrowth = 8 << 20
+	crashEnv    = "DMU_TEST_CRASH"
 )
 
+// load is what a victim does.
+type load struct {
+	size    uint64
+	unmaps  int // it keeps one of so many unmaps
+	special int // one of so many operations is about a snapshot, and one is a resize
+	flushes int // of 150 batches
+}
+
+var loads = map[string]load{
+	"mixed":   {160 << 20, 1, 150, 15},  // some unmaps take more than one transaction
+	"commits": {24 << 20, 100, 600, 90}, // nearly all is in the journal
+}
+
+// generator returns the operations after from.
+func (l load) generator(seed int64, from store.Info, live []history.Seq) func() store.Op {
+	g := &storetest.Gen{Rng: rand.New(rand.NewSource(seed)), Size: from.Size, Seq: from.Mark, Snapshots: l.special, Live: live,
+		Grows: l.special, MaxSize: l.size + crashGrowth}
+	return func() store.Op {
+		for {
+			if o := g.Op(); o.Kind != store.Unmap || g.Rng.Intn(l.unmaps) == 0 {
+				return o
+			}
+		}
+	}
+}
+
 func TestMain(m *testing.M) {
-	dmu.SetTrimInterval(time.Millisecond) // during all tests
+	dmu.SetTrimInterval(time.Millisecond)   // during all tests
+	dmu.SetBypassFor(20 * time.Millisecond) // so that writes take both ways
 	if arg := os.Getenv(crashEnv); arg != "" {
 		victim(arg)
 	}
@@ -44,13 +70,15 @@ func TestMain(m *testing.M) {
 // victim applies random operations to the store until it is killed. It prints how far it got:
 // "m" is the mark that it found, "f" the mark that was flushed last.
 func victim(arg string) {
+	name, arg, _ := strings.Cut(arg, "|")
 	path, pool, seed := split3(arg)
+	l := loads[name]
 	n, err := strconv.ParseInt(seed, 10, 64)
 	if err != nil {
 		victimFails(err)
 	}
-	if path := os.Getenv(journalEnv); path != "" {
-		keepJournal(path)
+	if path := os.Getenv(undoEnv); path != "" {
+		keepUndoLog(path)
 	}
 	engines := []dmu.IO{dmu.IOAuto, dmu.IOAIO, dmu.IOThreads}
 	s, err := dmu.Open(dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%3]})
@@ -59,11 +87,11 @@ func victim(arg string) {
 	}
 	start := s.Info().Mark
 	fmt.Printf("m %d\n", start)
-	g, choose := crashGen(n, s.Info(), seqs(s.Snapshots())), rand.New(rand.NewSource(n+1))
+	next, choose := l.generator(n, s.Info(), seqs(s.Snapshots())), rand.New(rand.NewSource(n+1))
 	for {
 		ops := make([]store.Op, 1+choose.Intn(6))
 		for i := range ops {
-			ops[i] = g.Op()
+			ops[i] = next()
 		}
 		if err := s.Apply(ops); err != nil {
 			victimFails(err)
@@ -77,7 +105,7 @@ func victim(arg string) {
 			err = s.SetMeta([]byte(fmt.Sprint(mark)))
 		case k == 1:
 			_, err = s.Changed(mark / 2)
-		case k < 15:
+		case k < l.flushes:
 			err = s.Flush()
 		default:
 			continue
@@ -99,11 +127,6 @@ func split3(s string) (a, b, c string) {
 	return f[0], f[1], f[2]
 }
 
-func crashGen(seed int64, from store.Info, live []history.Seq) *storetest.Gen {
-	return &storetest.Gen{Rng: rand.New(rand.NewSource(seed)), Size: from.Size, Seq: from.Mark, Snapshots: 150, Live: live,
-		Grows: 150, MaxSize: crashMost}
-}
-
 func seqs(snaps []store.SnapshotInfo) (out []history.Seq) {
 	for _, x := range snaps {
 		out = append(out, x.Seq)
@@ -115,6 +138,7 @@ func seqs(snaps []store.SnapshotInfo) (out []history.Seq) {
 type crasher struct {
 	t       *testing.T
 	o       dmu.Options
+	load    string
 	rng     *rand.Rand
 	content []byte // at mark
 	mark    history.Seq
@@ -123,7 +147,7 @@ type crasher struct {
 	old     []byte      // an earlier state, to check Changed
 	oldMark history.Seq
 	life    int           // the longest life of a victim, ms
-	journal string        // what a loss of power could undo; empty: there is no journal
+	undo    string        // what a loss of power could undo; empty: there is no undo log
 	live    []history.Seq // snapshots, in the generator's order
 	sums    map[history.Seq][sha256.Size]byte
 }
@@ -161,9 +185,9 @@ func (c *crasher) advance(mark history.Seq) {
 	if mark < c.flushed {
 		c.t.Fatalf("mark %d after the crash, %d was flushed", mark, c.flushed)
 	}
-	g := crashGen(c.seed, store.Info{Mark: c.mark, Size: uint64(len(c.content))}, slices.Clone(c.live))
+	next := loads[c.load].generator(c.seed, store.Info{Mark: c.mark, Size: uint64(len(c.content))}, slices.Clone(c.live))
 	for c.mark < mark {
-		o := g.Op()
+		o := next()
 		switch o.Kind {
 		case store.Write:
 			copy(c.content[o.Extent.Off:o.Extent.End()], o.Data)
@@ -185,7 +209,7 @@ func (c *crasher) run() {
 	c.t.Helper()
 	seed := c.rng.Int63()
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s|%s|%d", crashEnv, c.o.Path, c.o.Pool, seed), journalEnv+"="+c.journal)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s|%s|%s|%d", crashEnv, c.load, c.o.Path, c.o.Pool, seed), undoEnv+"="+c.undo)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -252,16 +276,23 @@ func (c *crasher) check() {
 // TestKill9 kills the process at random times. The store then has the result of a prefix of
 // the operations, with at least all that were flushed, and the mark says which prefix.
 // DMU_TEST_CRASH_ROUNDS sets the number of rounds.
-func TestKill9(t *testing.T) { newCrasher(t).rounds(16, func() {}) }
+func TestKill9(t *testing.T) { eachLoad(t, func(c *crasher) { c.rounds(10, func() {}) }) }
 
-func newCrasher(t *testing.T) *crasher {
+func eachLoad(t *testing.T, f func(*crasher)) {
+	for name := range loads {
+		t.Run(name, func(t *testing.T) { f(newCrasher(t, name)) })
+	}
+}
+
+func newCrasher(t *testing.T, load string) *crasher {
+	size := loads[load].size
 	seed := time.Now().UnixNano()
 	if n, err := strconv.ParseInt(os.Getenv("STORETEST_SEED"), 10, 64); err == nil {
 		seed = n
 	}
 	t.Logf("STORETEST_SEED=%d", seed)
-	c := &crasher{t: t, life: 700, o: extent(t, crashSize), rng: rand.New(rand.NewSource(seed)),
-		content: make([]byte, crashSize), old: make([]byte, crashSize), sums: map[history.Seq][sha256.Size]byte{}}
+	c := &crasher{t: t, load: load, life: 700, o: extent(t, size), rng: rand.New(rand.NewSource(seed)),
+		content: make([]byte, size), old: make([]byte, size), sums: map[history.Seq][sha256.Size]byte{}}
 	if c.rng.Intn(2) == 0 { // large enough for the log to have a metaslab of its own
 		if err := os.Truncate(c.o.Path, 1344*mib); err != nil {
 			t.Fatal(err)
@@ -287,7 +318,7 @@ func (c *crasher) rounds(n int, after func()) {
 			c.check()
 		}
 	}
-	t.Logf("mark %d and %d resizes after %d rounds", c.mark, (len(c.content)-crashSize)/storetest.GrowStep, n)
+	t.Logf("mark %d and %d resizes after %d rounds", c.mark, (uint64(len(c.content))-loads[c.load].size)/storetest.GrowStep, n)
 	if out := zdb(t, c.o, "-bcc", c.o.Pool); !bytes.Contains(out, []byte("No leaks")) {
 		t.Errorf("zdb -bcc: %s", out)
 	}

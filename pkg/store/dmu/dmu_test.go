@@ -77,10 +77,18 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// A flush of one small write is one write to the extent and one flush of it.
+// A flush of one small write is one write to the extent. The journal's is stable by itself, and
+// the intent log's needs one flush.
 func TestFlushCost(t *testing.T) {
+	t.Run("journal", func(t *testing.T) { flushCosts(t, false, 0) })
+	t.Run("log", func(t *testing.T) { flushCosts(t, true, 1) })
+}
+
+func flushCosts(t *testing.T, noJournal bool, flushes uint64) {
 	alone(t)
-	s := create(t, extent(t, 64*mib))
+	o := extent(t, 64*mib)
+	o.NoJournal = noJournal
+	s := create(t, o)
 	best := dmu.IOCounts()
 	for seq := range history.Seq(50) {
 		if err := s.Apply([]store.Op{writeOp(seq+1, 0, random(4096))}); err != nil {
@@ -96,7 +104,7 @@ func TestFlushCost(t *testing.T) {
 		best.Flushes = min(best.Flushes, after.Flushes-before.Flushes)
 		best.Bytes = min(best.Bytes, after.Bytes-before.Bytes)
 	}
-	if best.Writes != 1 || best.Flushes != 1 || best.Bytes > 8192 {
+	if best.Writes != 1 || best.Flushes != flushes || best.Bytes > 8192 {
 		t.Errorf("a flush of 4096 bytes: %d writes, %d bytes, %d flushes", best.Writes, best.Bytes, best.Flushes)
 	}
 	if err := s.Close(); err != nil {

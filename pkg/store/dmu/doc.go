@@ -25,6 +25,9 @@
 //	4112 170 ghosts (TXG, offset, length), by offset: written and zeroed within one TXG
 //	object 4  metadata    16384 bytes: magic "CASKMETA", version 1, length; content from 64
 //	object 5  regions     an array of TXGs: when each region was last zeroed, even in part
+//	object 6  ring        16 MiB, or missing: the journal's, see ring.c and internal/journal
+//
+// While the ring has writes that the pool lacks, the pool's feature storage.cask:journal is active.
 //
 // A snapshot of <pool>/vol belongs to the volume if it has these user properties:
 //
@@ -44,7 +47,7 @@
 // As store.Store. A call that ZFS may block without end runs on a thread or goroutine of its
 // own, with memory of its own. So it can be given up when the pool is suspended or ZFS is
 // stuck. Close waits for all others. Flushes run on a bounded number of threads. Several reads
-// at a time, and batches of operations, keep no thread of Go's (away.go).
+// at a time, batches of operations and write-backs keep no thread of Go's (away.go).
 //
 // # Process
 //

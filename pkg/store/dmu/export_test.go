@@ -24,7 +24,7 @@ const (
 var (
 	SetFaults    = setFaults
 	SetBadSector = setBadSector
-	SetJournal   = setJournal
+	SetUndoLog   = setUndoLog
 	IOCounts     = ioCounts
 )
 
@@ -44,6 +44,9 @@ func SetStuckAfter(looks int) { stuckAfter = looks }
 
 // Uncache drops from memory all that can be read again.
 func (s *Store) Uncache() error {
+	if err := s.journal.Drain(); err != nil {
+		return err
+	}
 	e := s.sync()
 	s.giveBack()
 	return failed("sync", s.opt.Path, e)
@@ -64,6 +67,9 @@ const (
 
 // Half performs o up to p. Close the store then.
 func (s *Store) Half(p CrashPoint, o store.Op) error {
+	if err := s.journal.Drain(); err != nil {
+		return err
+	}
 	if p == Taken {
 		return s.failedCall("take a snapshot in", s.take(&o))
 	}
@@ -76,6 +82,9 @@ func (s *Store) Half(p CrashPoint, o store.Op) error {
 
 // HalfReturn performs the first n steps of Return, and HalfDrop the first step of DropKept.
 func (s *Store) HalfReturn(n int) error {
+	if err := s.journal.Drain(); err != nil {
+		return err
+	}
 	for _, step := range s.returning()[:n] {
 		if err := s.failedCall("return", step()); err != nil {
 			return err
@@ -107,3 +116,12 @@ func Staying() int {
 
 // SetBackEndWait is for connections that are lost later.
 func SetBackEndWait(d time.Duration) { backEndWait = d }
+
+// SetBypassFor must not be called while a store is in use.
+func SetBypassFor(d time.Duration) { bypassFor = d }
+
+// RingBytes is the size of the journal's ring.
+const RingBytes = ringBytes
+
+// Journaled reports whether the store has a journal.
+func (s *Store) Journaled() bool { return s.journaled }

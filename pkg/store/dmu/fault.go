@@ -32,8 +32,8 @@ func setBadSector(f *os.File, off int64, e syscall.Errno) {
 	C.cask_bad_sector(C.int(f.Fd()), C.uint64_t(off), C.int(e))
 }
 
-// setJournal is for tests. It writes a journal to fd: what a loss of power could undo.
-func setJournal(fd uintptr) { C.cask_journal(C.int(fd)) }
+// setUndoLog is for tests. It writes an undo log to fd: what a loss of power could undo.
+func setUndoLog(fd uintptr) { C.cask_undo_log(C.int(fd)) }
 
 // counts is for tests: requests to extents' files, and the bytes written.
 type counts struct{ Reads, Writes, Flushes, Bytes uint64 }

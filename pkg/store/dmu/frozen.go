@@ -26,7 +26,7 @@ type frozen struct {
 
 // Freeze implements store.Comparer.
 func (s *Store) Freeze() (store.Frozen, error) {
-	if err := s.enterChange("freeze"); err != nil {
+	if err := s.enterDrained("freeze"); err != nil {
 		return nil, err
 	}
 	defer s.leave()

@@ -151,6 +151,13 @@ ghost_unmap(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx)
 		add(v, first, last);
 }
 
+void
+ghost_add(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx)
+{
+	fresh_txg(v, tx);
+	add(v, off / v->block_size, (off + len - 1) / v->block_size);
+}
+
 int
 has_zero_piece(cask_vol *v, uint64_t off, uint64_t len, const char *data)
 {

@@ -44,6 +44,7 @@ func (s *Store) watch() {
 				close(s.suspended)
 				return
 			}
+			s.journal.Tick(time.Now())
 			if idle.look(time.Now(), s.uses.Load()) {
 				s.giveBack()
 			}
@@ -64,7 +65,7 @@ func (s *Store) Err() error {
 	case <-s.suspended:
 		return s.failedCall("use", C.CASK_SUSPENDED)
 	default:
-		return nil
+		return s.journal.Err()
 	}
 }
 
@@ -115,6 +116,7 @@ func (s *Store) guarded(call func() C.int) C.int {
 // fill fills p by a call that reads. The call gets memory of its own, because it may still
 // write to it after it was given up.
 func (s *Store) fill(p []byte, call func(to unsafe.Pointer) C.int) C.int {
+	s.uses.Add(1)
 	own := buffer.Get(len(p))
 	e := s.guarded(func() C.int { return call(unsafe.Pointer(&own.B[0])) })
 	if e == C.CASK_SUSPENDED {

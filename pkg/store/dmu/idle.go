@@ -6,6 +6,7 @@ package dmu
 import "C"
 
 import (
+	"runtime"
 	"runtime/debug"
 	"time"
 )
@@ -34,6 +35,8 @@ func (r *rest) look(now time.Time, uses uint64) bool {
 // giveBack drops what can be read again. It may run at the same time as any call.
 func (s *Store) giveBack() {
 	staying.free()
+	s.journal.GiveBack()
 	C.cask_give_back(s.vol)
+	runtime.GC() // pools of buffers are empty after two collections
 	debug.FreeOSMemory()
 }

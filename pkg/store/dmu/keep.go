@@ -117,7 +117,7 @@ func (s *Store) Keep() error {
 	if err := s.DropKept(); err != nil {
 		return err
 	}
-	if err := s.enterChange("keep"); err != nil {
+	if err := s.enterDrained("keep"); err != nil {
 		return err
 	}
 	defer s.leave()
@@ -181,6 +181,9 @@ func (s *Store) ChangedSinceKeep() ([]block.Extent, error) {
 		return nil, err
 	}
 	defer leave()
+	if err := s.journal.Drain(); err != nil {
+		return nil, err
+	}
 	return s.listed(s.keep.x.Seq-1, maxExtents, func(pairs, n *C.uint64_t) C.int {
 		return C.cask_changed(s.vol, 0, C.uint64_t(s.keep.x.txg), pairs, maxExtents, n)
 	})
@@ -190,7 +193,7 @@ func (s *Store) ChangedSinceKeep() ([]block.Extent, error) {
 // snapshots exist. So later snapshots are destroyed before the mark changes, and those that
 // were put aside come back after it.
 func (s *Store) Return() error {
-	if err := s.enterChange("return to the kept state"); err != nil {
+	if err := s.enterDrained("return to the kept state"); err != nil {
 		return err
 	}
 	defer s.leave()

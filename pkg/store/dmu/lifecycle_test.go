@@ -302,7 +302,7 @@ func TestNoise(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if n := allocated(t, o.Path); n < 8*mib || n > 12*mib {
+	if n := allocated(t, o.Path) - dmu.RingBytes; n < 8*mib || n > 12*mib {
 		t.Errorf("8 MiB of noise take %d bytes of the extent", n)
 	}
 	s = open(t, o)
@@ -315,8 +315,7 @@ func TestNoise(t *testing.T) {
 	}
 }
 
-// zdb runs stock ZFS's zdb on a closed extent.
-func zdb(t *testing.T, o dmu.Options, args ...string) []byte {
+func zdbPath(t *testing.T) string {
 	t.Helper()
 	path, err := exec.LookPath("zdb")
 	if err != nil {
@@ -325,7 +324,13 @@ func zdb(t *testing.T, o dmu.Options, args ...string) []byte {
 	if _, err := os.Stat(path); err != nil {
 		t.Skip("zdb is not installed: apt-get install zfsutils-linux")
 	}
-	out, err := exec.Command(path, append([]string{"-e", "-p", filepath.Dir(o.Path)}, args...)...).CombinedOutput()
+	return path
+}
+
+// zdb runs stock ZFS's zdb on a closed extent.
+func zdb(t *testing.T, o dmu.Options, args ...string) []byte {
+	t.Helper()
+	out, err := exec.Command(zdbPath(t), append([]string{"-e", "-p", filepath.Dir(o.Path)}, args...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("zdb %v: %v\n%s", args, err, out)
 	}

@@ -40,7 +40,7 @@ func (s *Store) SetMeta(b []byte) error {
 	if err := store.CheckMeta(b); err != nil {
 		return fmt.Errorf("extent %s: %w", s.opt.Path, err)
 	}
-	if err := s.enterChange("set meta"); err != nil {
+	if err := s.enterDrained("set meta"); err != nil {
 		return err
 	}
 	defer s.leave()

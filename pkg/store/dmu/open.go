@@ -244,6 +244,9 @@ func openVolume(o Options, c cStrings, lock medium) (*Store, error) {
 		return nil, err
 	}
 	s.watch()
+	if err := s.startJournal(); err != nil {
+		return nil, errors.Join(err, s.closePool())
+	}
 	s.trim()
 	return s, nil
 }

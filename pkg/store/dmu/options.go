@@ -17,12 +17,14 @@ const (
 	// need a third more.
 	DefaultBlockSize = 8 << 10
 	DefaultIdle      = 30 * time.Second // a volume in use hardly ever pauses so long
-	DefaultMemory    = 384 << 20        // with half of it, writes need an eighth more CPU time
-	MinMemory        = 192 << 20        // a third of it is the ARC, which ZFS wants to have 64 MiB
+	DefaultMemory    = 384 << 20        // a bound; see arc
+	MinMemory        = 192 << 20        // queues, tables and ZFS may need that much at once
 	MinExtent        = 64 << 20         // ZFS takes no smaller device
 	defaultHostID    = 0xca5c           // any but 0, which is none
 	minBlockSize     = 4 << 10          // a sector of the pool
 	maxBlockSize     = 128 << 10        // larger ones need a feature of the pool
+	tableSize        = 8 << 20          // of the journal, which has two; with half, large writes are a sixth slower
+	minCache         = 16 << 20         // the indirect blocks of about 1.5 GiB
 )
 
 // Options say where a store is and how it is made.
@@ -38,6 +40,12 @@ type Options struct {
 	// Idle is how long a store is not used before it gives its cache back; DefaultIdle
 	// when 0.
 	Idle time.Duration
+	// NoJournal has all writes go through the DMU and its intent log. A journal that a crash
+	// has left is still replayed.
+	NoJournal bool
+	// AcceptLoss lets Open succeed although the journal is damaged. The store then has an
+	// older state, which its mark names.
+	AcceptLoss bool
 	// VhostUser has the extent, if it is set. Path then is a file or directory that all users
 	// of this extent lock.
 	VhostUser vhostuser.Source
@@ -137,6 +145,13 @@ func (o Options) checkCreate() error {
 }
 
 // arc and dirty are the parts of Memory for ZFS's cache and for data that is not on the disk
-// yet. The rest is for the log, network buffers, Go and fragmentation.
-func (o Options) arc() uint64   { return o.Memory / 3 }
+// yet. The rest is for the log, network buffers, Go and fragmentation. Write-backs need no
+// cache, so it is small unless Memory is above its default.
+func (o Options) arc() uint64 {
+	if o.NoJournal {
+		return o.Memory / 3
+	}
+	return min(o.Memory/3, minCache+max(o.Memory, DefaultMemory)-DefaultMemory)
+}
+
 func (o Options) dirty() uint64 { return o.Memory / 8 }

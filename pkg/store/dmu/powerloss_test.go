@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	journalEnv = "DMU_TEST_JOURNAL"
-	sector     = 512
+	undoEnv = "DMU_TEST_UNDO"
+	sector  = 512
 )
 
-// keepJournal starts the journal of what a loss of power could undo.
-func keepJournal(path string) {
+// keepUndoLog starts the undo log of what a loss of power could undo.
+func keepUndoLog(path string) {
 	f, err := os.Create(path)
 	if err != nil {
 		victimFails(err)
 	}
-	dmu.SetJournal(f.Fd())
-	journalFile = f
+	dmu.SetUndoLog(f.Fd())
+	undoFile = f
 }
 
-// journalFile stays open: C writes to its descriptor.
-var journalFile *os.File
+// undoFile stays open: C writes to its descriptor.
+var undoFile *os.File
 
 // unstable is a write that no flush has made stable.
 type unstable struct {
@@ -41,9 +41,9 @@ type unstable struct {
 	done bool // completed: the next flush covers it
 }
 
-// journalled returns the writes of a journal that are not stable, in the order of their
+// notStable returns the writes of an undo log that are not stable, in the order of their
 // submission. A record that is cut off at the end belongs to a write that was never submitted.
-func journalled(b []byte) (ws []unstable) {
+func notStable(b []byte) (ws []unstable) {
 	const head = 32
 	covered := map[uint64][]uint64{} // writes by flush
 	for len(b) >= head {
@@ -59,6 +59,8 @@ func journalled(b []byte) (ws []unstable) {
 			if i := slices.IndexFunc(ws, func(w unstable) bool { return w.id == id }); i >= 0 {
 				ws[i].done = true
 			}
+		case 's':
+			ws = slices.DeleteFunc(ws, func(w unstable) bool { return w.id == id })
 		case 'f':
 			for _, w := range ws {
 				if w.done {
@@ -109,24 +111,26 @@ func losePower(t *testing.T, path string, ws []unstable, rng *rand.Rand) {
 
 // TestPowerLoss loses or tears writes since the last flush. The store then has what TestKill9
 // says.
-func TestPowerLoss(t *testing.T) {
-	c := newCrasher(t)
+func TestPowerLoss(t *testing.T) { eachLoad(t, losesPower) }
+
+func losesPower(c *crasher) {
+	t := c.t
 	c.life = 1200 // it is slower
-	c.journal = filepath.Join(t.TempDir(), "journal")
+	c.undo = filepath.Join(t.TempDir(), "undo")
 	lost, rounds := 0, 0
-	c.rounds(10, func() {
+	c.rounds(8, func() {
 		// The kernel ends the requests of a killed process a little later.
 		time.Sleep(50 * time.Millisecond)
-		b, err := os.ReadFile(c.journal)
+		b, err := os.ReadFile(c.undo)
 		if err != nil {
 			if os.IsNotExist(err) { // killed before it began
 				return
 			}
 			t.Fatal(err)
 		}
-		ws := journalled(b)
+		ws := notStable(b)
 		losePower(t, c.o.Path, ws, c.rng)
-		if err := os.Remove(c.journal); err != nil {
+		if err := os.Remove(c.undo); err != nil {
 			t.Fatal(err)
 		}
 		lost += len(ws)

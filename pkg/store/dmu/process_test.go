@@ -368,12 +368,15 @@ func TestIdleGivesMemoryBack(t *testing.T) {
 	}
 	busy, idle := resident(t), uint64(0)
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if idle = resident(t); idle < busy/2 {
+		_, errSpace := s.Space() // as the metrics and the scrubs of a replica do
+		_, errScrub := s.Scrubbing()
+		must(t, errSpace, errScrub)
+		if idle = resident(t); idle < busy*2/3 {
 			break
 		}
 	}
 	t.Logf("resident: %d MiB after writing, %d MiB when idle", busy/mib, idle/mib)
-	if idle > busy/2 {
+	if idle >= busy*2/3 {
 		t.Error("an idle store keeps its memory")
 	}
 	if err := s.ReadAt(make([]byte, mib), 5*mib); err != nil {

@@ -7,8 +7,9 @@
  * reads at once, and waits for none. It uses the pointer of a block to ask the
  * ARC, and copies the data when it arrives. The last block of a read ends it.
  * Blocks that need more are left to cask_read: those that are written now or
- * were written just now, and those that cannot be read. So are blocks whose
- * indirect block has no dbuf, but these are read ahead.
+ * were written just now, and those that cannot be read. If the indirect block
+ * has no dbuf, a read of one block gets that from the ARC, too. Other such
+ * reads are left to cask_read, but are read ahead.
  *
  * Do not look for a block without the range lock of whole blocks. It keeps
  * writes and unmaps out: a pointer without a dbuf below it, and not about to be
@@ -54,11 +55,14 @@ typedef struct {
 	struct read *read;
 	char *to;
 	uint64_t from, len;
+	uint64_t block;
 } part_t;
 
 typedef struct read {
 	away_t away;		/* answer: 0, or EAGAIN for cask_read; atomic */
 	uint64_t left;		/* parts, and one for start_locked; atomic */
+	dnode_t *dn;
+	uint64_t n;		/* of parts */
 	part_t parts[];
 } read_t;
 
@@ -116,14 +120,24 @@ has_dbuf(dnode_t *dn, uint64_t block)
 	return (db != NULL);
 }
 
-/* The pointer to a block, if the indirect block with it has a dbuf. */
 static int
-pointer(dnode_t *dn, uint64_t block, blkptr_t *bp)
+level_shift(dnode_t *dn)
 {
-	int shift = dn->dn_phys->dn_indblkshift - SPA_BLKPTRSHIFT;
+	return (dn->dn_indblkshift - SPA_BLKPTRSHIFT);
+}
+
+/*
+ * The pointer to the block of that level above a record, if the indirect block
+ * with it has a dbuf.
+ */
+static int
+pointer(dnode_t *dn, int level, uint64_t block, blkptr_t *bp)
+{
+	int shift = level_shift(dn);
 	dmu_buf_impl_t *db;
 
-	if (dn->dn_phys->dn_nlevels < 2 || dbuf_hold_impl(dn, 1,
+	block >>= level * shift;
+	if (dn->dn_phys->dn_nlevels < level + 2 || dbuf_hold_impl(dn, level + 1,
 	    block >> shift, FALSE, TRUE, FTAG, &db) != 0)
 		return (0);
 	rw_enter(&db->db_rwlock, RW_READER);
@@ -133,48 +147,80 @@ pointer(dnode_t *dn, uint64_t block, blkptr_t *bp)
 	return (1);
 }
 
+/* Read the block of that level above p's record. */
 static void
-read_part(dnode_t *dn, uint64_t block, part_t *p, int stay)
+follow(part_t *p, int level, const blkptr_t *bp, arc_read_done_func_t *then)
 {
+	dnode_t *dn = p->read->dn;
 	arc_flags_t flags = ARC_FLAG_NOWAIT;
 	zbookmark_phys_t zb;
-	blkptr_t bp;
 
-	if (has_dbuf(dn, block) || block > dn->dn_phys->dn_maxblkid ||
-	    dnode_block_freed(dn, block)) {
-		leave(p);
-	} else if (!pointer(dn, block, &bp)) {
-		if (stay)
-			leave(p);
-		else
-			(void) dbuf_prefetch_impl(dn, 0, block,
-			    ZIO_PRIORITY_SYNC_READ, 0, read_ahead, p);
-	} else if (BP_IS_HOLE(&bp)) {
+	if (BP_IS_HOLE(bp)) {
 		memset(p->to, 0, p->len);
 		part_done(p);
+		return;
+	}
+	/* speculative: ZFS does not count a wrong checksum as damage */
+	SET_BOOKMARK(&zb, dmu_objset_id(dn->dn_objset), dn->dn_object, level,
+	    p->block >> (level * level_shift(dn)));
+	(void) arc_read(NULL, dn->dn_objset->os_spa, bp, then, p,
+	    ZIO_PRIORITY_SYNC_READ, ZIO_FLAG_CANFAIL | ZIO_FLAG_SPECULATIVE,
+	    &flags, &zb);
+}
+
+static void
+parent_arrived(zio_t *zio, const zbookmark_phys_t *zb, const blkptr_t *unused,
+    arc_buf_t *buf, void *arg)
+{
+	part_t *p = arg;
+
+	(void) zio, (void) zb, (void) unused;
+	if (buf == NULL) {
+		leave(p);
+		return;
+	}
+	blkptr_t bp = ((blkptr_t *)buf->b_data)[P2PHASE(p->block,
+	    1ULL << level_shift(p->read->dn))];
+	arc_buf_destroy(buf, arg);
+	follow(p, 0, &bp, arrived);
+}
+
+/* An indirect block without a dbuf is not dirty: its pointer is the newest. */
+static void
+read_part(dnode_t *dn, part_t *p, int stay)
+{
+	blkptr_t bp;
+
+	if (has_dbuf(dn, p->block) || p->block > dn->dn_phys->dn_maxblkid ||
+	    dnode_block_freed(dn, p->block)) {
+		leave(p);
+	} else if (pointer(dn, 0, p->block, &bp)) {
+		follow(p, 0, &bp, arrived);
+	} else if (p->read->n == 1 && pointer(dn, 1, p->block, &bp)) {
+		follow(p, 1, &bp, parent_arrived);
+	} else if (stay) {
+		leave(p);
 	} else {
-		/* speculative: ZFS does not count a wrong checksum as damage */
-		SET_BOOKMARK(&zb, dmu_objset_id(dn->dn_objset), dn->dn_object,
-		    0, block);
-		(void) arc_read(NULL, dn->dn_objset->os_spa, &bp, arrived, p,
-		    ZIO_PRIORITY_SYNC_READ,
-		    ZIO_FLAG_CANFAIL | ZIO_FLAG_SPECULATIVE, &flags, &zb);
+		(void) dbuf_prefetch_impl(dn, 0, p->block,
+		    ZIO_PRIORITY_SYNC_READ, 0, read_ahead, p);
 	}
 }
 
 /* A read of n blocks. */
 static read_t *
-new_read(uint64_t size, const request_t *q, uint64_t n)
+new_read(dnode_t *dn, const request_t *q, uint64_t n)
 {
+	uint64_t size = dn->dn_datablksz;
 	read_t *r = malloc(sizeof (*r) + n * sizeof (part_t));
 	uint64_t from = q->off % size, left = q->len;
 	char *to = q->to;
 
 	VERIFY3P(r, !=, NULL);
-	*r = (read_t){ .away.ended.number = q->number, .left = n + 1 };
+	*r = (read_t){ .away.ended.number = q->number, .left = n + 1,
+	    .dn = dn, .n = n };
 	for (uint64_t i = 0; i < n; i++, from = 0) {
 		uint64_t len = MIN(size - from, left);
-		r->parts[i] = (part_t){ r, to, from, len };
+		r->parts[i] = (part_t){ r, to, from, len, q->off / size + i };
 		to += len;
 		left -= len;
 	}
@@ -186,11 +232,11 @@ static uint64_t
 start_locked(dnode_t *dn, const request_t *q, uint64_t first, uint64_t n,
     int stay)
 {
-	read_t *r = new_read(dn->dn_datablksz, q, n);
+	read_t *r = new_read(dn, q, n);
 	uint64_t answer = CASK_AWAY;
 
 	for (uint64_t i = 0; i < n; i++)
-		read_part(dn, first + i, &r->parts[i], stay);
+		read_part(dn, &r->parts[i], stay);
 	if (__atomic_load_n(&r->away.answer, __ATOMIC_RELAXED) == 0)
 		dmu_zfetch(&dn->dn_zfetch, first, n, B_TRUE, B_TRUE, B_TRUE);
 	if (is_last(r)) {

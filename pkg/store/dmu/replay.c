@@ -199,3 +199,33 @@ log_replay(cask_vol *v)
 	zil->zl_replay = B_FALSE;
 	return (e);
 }
+
+/* An append has the last content of a record: zeroes may hide other content. */
+static int
+redo_ghost(cask_vol *v, const op_t *op)
+{
+	dmu_tx_t *tx = dmu_tx_create(v->os);
+
+	dmu_tx_hold_write_by_dnode(tx, v->mark_dn, 0, MARK_BYTES);
+	int e = tx_assign(v, tx, 1);
+	if (e != 0)
+		return (e);
+	mark_advance(v, 0, 0, 0, tx);
+	ghost_add(v, op->off, op->len, tx);
+	dmu_tx_commit(tx);
+	return (0);
+}
+
+int
+redo_writes(cask_vol *v, const op_t *ops, uint64_t n)
+{
+	int e = 0;
+
+	for (uint64_t i = 0; e == 0 && i < n; i++) {
+		op_t op = ops[i];
+		e = replay_op(v, &op);
+		if (e == 0 && all_zero(data_of(&op), op.len))
+			e = redo_ghost(v, &op);
+	}
+	return (e != 0 ? e : lost_note(v));
+}

@@ -22,15 +22,18 @@ import (
 type crashed struct {
 	o             dmu.Options
 	rots          []byte // content of that block
-	last          []byte // of the last operation
+	middle, last  []byte // of the last two operations
 	want          []byte
 	lastOff, mark uint64
 }
 
-func crash(t *testing.T) crashed {
+// logs are the two ways in which a flush makes writes stable, by Options.NoJournal.
+var logs = map[string]bool{"journal": false, "intent log": true}
+
+func crash(t *testing.T, noJournal bool) crashed {
 	t.Helper()
 	for range 10 {
-		if c, logged := copyOf(t); logged {
+		if c, logged := copyOf(t, noJournal); logged {
 			return c
 		}
 	}
@@ -39,9 +42,10 @@ func crash(t *testing.T) crashed {
 }
 
 // copyOf reports whether the last operations are only in the log.
-func copyOf(t *testing.T) (crashed, bool) {
+func copyOf(t *testing.T, noJournal bool) (crashed, bool) {
 	t.Helper()
 	o := extent(t, 64*mib)
+	o.NoJournal = noJournal
 	c := crashed{o: o, lastOff: 512 << 10, mark: 4, want: make([]byte, mib)}
 	write := func(s *dmu.Store, o store.Op) {
 		mustApply(t, s, o)
@@ -63,19 +67,33 @@ func copyOf(t *testing.T) (crashed, bool) {
 		t.Fatal(err)
 	}
 	txg := s.TXG()
-	write(s, writeOp(3, 4<<10, random(128<<10)))
+	c.middle = random(128 << 10)
+	write(s, writeOp(3, 4<<10, c.middle))
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
 	c.last = random(4 << 10)
 	write(s, writeOp(4, c.lastOff, c.last))
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	c.o.Path = filepath.Join(t.TempDir(), "crashed.img") // alone, because zdb reads all files of a folder
-	out, err := exec.Command("cp", "--sparse=always", o.Path, c.o.Path).CombinedOutput()
+	c.o = copied(t, o)
 	logged := s.TXG() == txg
-	if err = errors.Join(err, s.Close()); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
 	}
 	return c, logged
+}
+
+// copied is the extent as a crash would leave it now.
+func copied(t *testing.T, o dmu.Options) dmu.Options {
+	t.Helper()
+	to := filepath.Join(t.TempDir(), "crashed.img") // alone, because zdb reads all files of a folder
+	if out, err := exec.Command("cp", "--sparse=always", o.Path, to).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	o.Path = to
+	return o
 }
 
 // flip changes the places of the extent that begin with content, or changes them back.
@@ -140,16 +158,16 @@ func (c crashed) refused(t *testing.T, what string) {
 // A log that cannot be replayed stays, and each open fails. (ZFS itself drops the log at the
 // first try. The next open then finds an older mark, and nothing wrong.)
 func TestReplayFails(t *testing.T) {
-	t.Run("nothing is wrong", func(t *testing.T) { crash(t).whole(t) })
+	t.Run("nothing is wrong", func(t *testing.T) { crash(t, true).whole(t) })
 	t.Run("an indirect block has rotted", func(t *testing.T) {
-		c := crash(t)
+		c := crash(t, true)
 		restore := spoilIndirect(t, c.o)
 		c.refused(t, "rot above the first operation of the log")
 		restore()
 		c.whole(t)
 	})
 	t.Run("the log has rotted since it was claimed", func(t *testing.T) {
-		c := crash(t)
+		c := crash(t, true)
 		restore := spoilIndirect(t, c.o)
 		c.refused(t, "rot above the first operation of the log")
 		restore()
@@ -163,12 +181,18 @@ func TestReplayFails(t *testing.T) {
 // TestReplayLoses: the first operation of the log changes a block in part, and the block
 // cannot be read. The rest of the block is lost, and the store says so until ForgetLost.
 func TestReplayLoses(t *testing.T) {
+	for name, noJournal := range logs {
+		t.Run(name, func(t *testing.T) { replayLoses(t, noJournal) })
+	}
+}
+
+func replayLoses(t *testing.T, noJournal bool) {
 	for name, spoil := range map[string]func(crashed){
 		"rot":        func(c crashed) { c.flip(t, c.rots) },
 		"bad sector": func(c crashed) { badSector(t, c.o.Path, c.rots, syscall.ENODATA) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := crash(t)
+			c := crash(t, noJournal)
 			spoil(c)
 			clear(c.want[:4<<10]) // the operation begins behind it
 			for range 2 {

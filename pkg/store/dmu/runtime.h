@@ -44,6 +44,26 @@ void file_forget_errors(const char *path);
 int file_size(const char *path, uint64_t *size);
 int file_read(const char *path, void *buf, size_t len, uint64_t off);
 
+/* Ranges of a pool's vdev, with their memory. All is aligned to 4096 bytes. */
+#define	PIECES_MAX	128
+
+typedef struct {
+	uint64_t off;
+	char *data;
+	uint64_t len;
+} piece_t;
+
+typedef struct {
+	int n;
+	piece_t of[PIECES_MAX];
+} pieces_t;
+
+/* Add a piece, or make the last one longer. */
+void pieces_add(pieces_t *p, uint64_t off, char *data, uint64_t len);
+/* Read or write them past ZFS. stable: as after file_flush. */
+int direct_read(spa_t *spa, const pieces_t *p);
+int direct_write(spa_t *spa, const pieces_t *p, int stable);
+
 /*
  * Once in each TXG, let the log begin at the lowest free block of its metaslab
  * again. *rewound: the TXG of the last time.

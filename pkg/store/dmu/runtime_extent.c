@@ -148,21 +148,44 @@ extent_close(extent_t *x)
 		(void) close(x->fd);
 }
 
-int
-file_flush(const char *path)
+static int
+flushed(path_t *p, const io_t *io, int e)
 {
-	path_t *p = path_of(path);
+	if (e == 0)
+		e = fault_call(io);
+	if (e != 0)
+		remember(p, IO_FLUSH, e);
+	return (e);
+}
+
+static int
+flush(path_t *p)
+{
 	io_t io = { .kind = IO_FLUSH, .vhost = p->vhost,
 	    .fd = __atomic_load_n(&p->fd, __ATOMIC_ACQUIRE) };
 
-	journal_begin(&io);
-	int e = io_now(&io);
-	if (e == 0)
-		e = fault_call(&io);
-	journal_end(&io, e);
-	if (e != 0)
-		remember(p, IO_FLUSH, e);
+	undo_begin(&io);
+	undo_end(&io, flushed(p, &io, io_now(&io)));
 	return (first_error(p, IO_FLUSH));
+}
+
+int
+file_flush(const char *path)
+{
+	return (flush(path_of(path)));
+}
+
+int
+extent_flush(const extent_t *x)
+{
+	return (flush(x->path));
+}
+
+int
+extent_flushed(const extent_t *x)
+{
+	(void) flushed(x->path, &(io_t){ .kind = IO_FLUSH }, 0);
+	return (first_error(x->path, IO_FLUSH));
 }
 
 int

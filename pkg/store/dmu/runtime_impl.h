@@ -82,6 +82,7 @@ typedef enum { IO_READ, IO_WRITE, IO_FLUSH, IO_DISCARD } io_kind_t;
 /* One request to a file; done is called once, on any thread. */
 typedef struct io {
 	io_kind_t kind;
+	int stable;		/* a write that needs no flush; io_here only */
 	int fd;
 	cask_vhost *vhost;	/* not NULL: in place of fd */
 	int (*progress)(struct io *, int result);	/* for vhost */
@@ -91,7 +92,7 @@ typedef struct io {
 	int parts;		/* of iov */
 	void (*done)(struct io *, int error);
 	struct io *next;	/* in a queue of the engine */
-	uint64_t id;		/* in the journal */
+	uint64_t id;		/* in the undo log */
 } io_t;
 
 /* runtime_request.c: count a request, then do it. */
@@ -189,6 +190,10 @@ void extent_close(extent_t *x);
 int extent_size(const extent_t *x, uint64_t *size);
 /* Remember a failure, if it is the first one of its kind. */
 void extent_failed(const extent_t *x, io_kind_t kind, int error);
+/* As file_flush. */
+int extent_flush(const extent_t *x);
+/* The same after a stable write, which has flushed what it needs. */
+int extent_flushed(const extent_t *x);
 /* Give a range back to the file system, if possible. */
 void extent_punch(const extent_t *x, uint64_t off, uint64_t len);
 
@@ -206,8 +211,11 @@ int fault_sector(const io_t *io);
 int fault_trims(void);
 
 /* runtime_powerloss.c, for tests: around every request. */
-void journal_begin(io_t *io);
-void journal_end(const io_t *io, int error);
+void undo_begin(io_t *io);
+void undo_end(const io_t *io, int error);
+
+/* runtime_kernel.c: the bound of the ARC; set before ZFS starts */
+extern uint64_t cache_bytes;
 
 /* runtime_alloc.c, for pools that are opened later */
 void alloc_init(void);

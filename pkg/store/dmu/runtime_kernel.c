@@ -4,10 +4,10 @@
  * What ZFS asks the kernel for, in place of libzpool's versions. Those are made
  * for tests: they simulate a machine that is short of memory now and then.
  */
-#include "runtime.h"
+#include "runtime_impl.h"
 #include <sys/arc_impl.h>
 
-extern uint64_t zfs_arc_max;
+uint64_t cache_bytes;
 
 /* The ARC has a fixed bound here, so memory is never short. */
 int64_t
@@ -31,7 +31,7 @@ arc_free_memory(void)
 uint64_t
 arc_all_memory(void)
 {
-	return (MAX(2ULL << 30, 4 * zfs_arc_max));
+	return (MAX(256ULL << 20, 4 * cache_bytes));
 }
 
 /*

@@ -1,10 +1,10 @@
 //go:build cgo && linux
 
 /*
- * For tests: a journal of what a loss of power could undo. It has the old
+ * For tests: an undo log of what a loss of power could undo. It has the old
  * content before each write, and notes when writes complete and flushes begin
  * and end. A write is stable when it completed before the begin of a flush that
- * has ended. The test may undo all others.
+ * has ended, or was stable by itself ('s'). The test may undo all others.
  */
 #include "runtime_impl.h"
 
@@ -17,13 +17,13 @@ typedef struct {
 } entry_t;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int journal = -1;
+static int undo = -1;
 static uint64_t ids;
 
 void
-cask_journal(int fd)
+cask_undo_log(int fd)
 {
-	journal = fd;
+	undo = fd;
 }
 
 static void
@@ -32,17 +32,17 @@ put(entry_t e, void *old)
 	struct iovec v[] = { { &e, sizeof (e) }, { old, e.len } };
 
 	(void) pthread_mutex_lock(&lock);
-	VERIFY3S(writev(journal, v, 2), ==, sizeof (e) + e.len);
+	VERIFY3S(writev(undo, v, 2), ==, sizeof (e) + e.len);
 	(void) pthread_mutex_unlock(&lock);
 }
 
 void
-journal_begin(io_t *io)
+undo_begin(io_t *io)
 {
 	entry_t e = { .kind = 'f' };
 	void *old = NULL;
 
-	if (journal < 0 || io->kind == IO_READ)
+	if (undo < 0 || io->kind == IO_READ)
 		return;
 	io->id = e.id = __atomic_add_fetch(&ids, 1, __ATOMIC_RELAXED);
 	if (io->kind == IO_WRITE) {
@@ -55,9 +55,9 @@ journal_begin(io_t *io)
 }
 
 void
-journal_end(const io_t *io, int error)
+undo_end(const io_t *io, int error)
 {
-	if (journal >= 0 && io->kind != IO_READ && error == 0)
-		put((entry_t){ .kind = io->kind == IO_WRITE ? 'c' : 'd',
-		    .id = io->id }, NULL);
+	if (undo >= 0 && io->kind != IO_READ && error == 0)
+		put((entry_t){ .kind = io->kind != IO_WRITE ? 'd' :
+		    io->stable ? 's' : 'c', .id = io->id }, NULL);
 }

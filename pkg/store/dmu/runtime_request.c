@@ -91,7 +91,8 @@ io_call(io_t *io)
 			n = preadv64(io->fd, io->iov, io->parts, io->off);
 			break;
 		case IO_WRITE:
-			n = pwritev64(io->fd, io->iov, io->parts, io->off);
+			n = pwritev64v2(io->fd, io->iov, io->parts, io->off,
+			    io->stable ? RWF_DSYNC : 0);
 			break;
 		default:
 			n = fdatasync(io->fd);

@@ -8,8 +8,6 @@
 extern int spa_asize_inflation;
 extern int zfs_flags;
 extern int zfs_abd_scatter_enabled;
-extern uint64_t zfs_arc_max;
-extern uint64_t zfs_arc_min;
 extern unsigned long zfs_dirty_data_max;
 extern unsigned long zfs_wrlog_data_max;
 extern unsigned int zfetch_max_distance;
@@ -22,18 +20,19 @@ extern int zil_nocacheflush;
 extern int zfs_commit_timeout_pct;
 extern int zfs_embedded_slog_min_ms;
 extern int zfs_scan_legacy;
+extern unsigned long zfs_log_sm_blksz;
+extern int zfs_metaslab_sm_blksz_with_log;
 
 /*
  * One arena: what one thread frees, all others can use. Free memory goes back
  * to the kernel after a second, when the next TXG has not used it. Zios,
- * records and blocks come from slabs of 128 KiB: without them jemalloc finds,
- * splits and joins a run of pages for each block of 8 KiB.
+ * records and blocks come from slabs of 32 KiB: without them jemalloc finds,
+ * splits and joins a run of pages for each block of 8 KiB. Larger slabs, and
+ * larger caches of threads, stay with an idle store.
  */
 const char *malloc_conf = "narenas:1,dirty_decay_ms:1000,muzzy_decay_ms:0,"
-    "slab_sizes:1024-8192:32";
-
-/* Without a lower bound, ZFS ignores a small zfs_arc_max. */
-#define	ARC_FLOOR	(32ULL << 20)
+    "slab_sizes:1024-8192:8,tcache_nslots_small_min:8,"
+    "tcache_nslots_small_max:20,tcache_nslots_large:4";
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static uint64_t first_hostid;
@@ -54,7 +53,7 @@ tune_memory(void)
 	 * more than 20 seconds for memory (arc_wait_for_eviction).
 	 */
 	zfetch_max_distance = 1 << 20;
-	/* an eighth of the ARC. 16 MiB hold the indirect blocks of 1 GiB */
+	/* an eighth of the ARC, which holds indirect blocks at half the size */
 	dbuf_cache_shift = 3;
 	/* a scrub reads blocks as it finds them: sorting them takes memory */
 	zfs_scan_legacy = 1;
@@ -81,6 +80,8 @@ tune_io(void)
 	zil_nocacheflush = 1;
 	/* a flush does not wait for others to join it: Go gathers them */
 	zfs_commit_timeout_pct = 1;
+	/* not 128 KiB: each TXG compresses a block of each of them */
+	zfs_log_sm_blksz = zfs_metaslab_sm_blksz_with_log = 16 << 10;
 	/* the log has its own metaslab from 17 metaslabs on, not 65 */
 	zfs_embedded_slog_min_ms = 16;
 }
@@ -102,6 +103,17 @@ start(void)
 	kernel_init(SPA_MODE_READ | SPA_MODE_WRITE);
 }
 
+/* ZFS's tunables take no less than 64 MiB, for blocks of 16 MiB. */
+static void
+bound_cache(uint64_t bytes)
+{
+	arc_c = arc_c_min = arc_c_max = bytes;
+	arc_p = bytes / 2;
+	/* indirect blocks go last: each one saves a read for many records */
+	ARCSTAT(arcstat_meta_limit) = bytes;
+	ARCSTAT(arcstat_meta_min) = bytes / 4 * 3;
+}
+
 int
 cask_init(uint64_t arc_max, uint64_t dirty_max, uint64_t hostid, int *engine,
     int *why)
@@ -109,8 +121,7 @@ cask_init(uint64_t arc_max, uint64_t dirty_max, uint64_t hostid, int *engine,
 	if (io_engine == IO_AUTO)
 		io_engine = *engine;
 	first_hostid = hostid;
-	zfs_arc_min = ARC_FLOOR;
-	zfs_arc_max = arc_max;
+	cache_bytes = arc_max;
 	/*
 	 * ZFS closes a TXG at a fifth of this. Do not let TXGs get much larger:
 	 * writes wait for them (with 24 instead of 10 MB the 99th percentile of
@@ -119,7 +130,7 @@ cask_init(uint64_t arc_max, uint64_t dirty_max, uint64_t hostid, int *engine,
 	zfs_dirty_data_max = dirty_max;
 	zfs_wrlog_data_max = dirty_max;
 	(void) pthread_once(&once, start);
-	arc_tuning_update(B_FALSE);
+	bound_cache(arc_max);
 	*engine = io_engine;
 	*why = io_why;
 	return (0);

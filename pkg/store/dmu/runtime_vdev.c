@@ -114,7 +114,7 @@ finished(io_t *io, int error)
 
 	if (error == 0)
 		error = fault_call(io);
-	journal_end(io, error);
+	undo_end(io, error);
 	if (error != 0 && io->kind == IO_READ)
 		error = read_failed(v, error);
 	else if (error != 0)
@@ -257,7 +257,7 @@ start(zio_t *zio, io_kind_t kind)
 		v->io.off = zio->io_offset;
 		v->io.len = zio->io_size;
 	}
-	journal_begin(&v->io);
+	undo_begin(&v->io);
 	int e = fault_call(&v->io);
 	if (e == 0)
 		e = fault_sector(&v->io);

@@ -111,7 +111,7 @@ int cask_close(cask_vol *v);
 #define	CASK_INFO_WORDS	4	/* size, block size, mark, synced TXG */
 void cask_info(cask_vol *v, uint64_t *words);
 /* Bytes that are allocated in the pool, and that the volume can still take. */
-void cask_space(cask_vol *v, uint64_t *used, uint64_t *available);
+void cask_space(cask_vol *v, uint64_t *used, uint64_t *room);
 int cask_suspended(cask_vol *v);
 /* Use the space of an extent whose file has grown. May block. */
 int cask_expand(cask_vol *v);
@@ -141,9 +141,6 @@ void cask_trim(cask_vol *v, uint64_t *next);
  */
 int cask_apply(cask_vol *v, const uint64_t *ops, uint64_t n, uint64_t *done,
     int may_block);
-/* The same on a thread of C's; it may block. See cask_away_ended. */
-void cask_apply_start(cask_vol *v, const uint64_t *ops, uint64_t n,
-    uint64_t number);
 /*
  * The data of a write whose number is not 0 must stay as it is until this
  * function returns the number. It returns at most max numbers, of all volumes.
@@ -184,6 +181,44 @@ int cask_get_meta(cask_vol *v, void *buf, uint64_t max, uint64_t *len);
 #define	CASK_LOST_BYTES	1024
 int cask_lost(cask_vol *v, char *text);
 int cask_forget_lost(cask_vol *v);
+
+/* ---- the journal; all of these may block ---- */
+
+#define	CASK_RING_BYTES	(16 << 20)	/* frozen */
+
+/* the key that the pool names; 0: none */
+int cask_ring_key(cask_vol *v, uint64_t *key);
+/* Find the blocks of the ring. ENOENT: there is none that can be used */
+int cask_ring_find(cask_vol *v);
+int cask_ring_make(cask_vol *v);
+/* After an error, the parts that could be read are there. */
+int cask_ring_read(cask_vol *v, void *buf);
+/* It is stable on return. */
+int cask_ring_write(cask_vol *v, uint64_t off, uint64_t len, void *buf);
+
+/* a record: its number, address of its data, rewritten */
+#define	CASK_RECORD_WORDS	3
+
+/* As journal.Pool.Load. An address may be 0. */
+int cask_load(cask_vol *v, const uint64_t *records, uint64_t n);
+
+/* ---- long calls; they may block ---- */
+
+#define	CASK_CALL_APPLY		1	/* cask_apply */
+#define	CASK_CALL_LOAD		2	/* cask_load */
+#define	CASK_CALL_WRITE_BACK	3	/* as journal.Pool.WriteBack */
+#define	CASK_CALL_REDO		4	/* the journal, after a crash */
+
+typedef struct {
+	int kind;
+	uint64_t n;		/* operations or records */
+	uint64_t seq, key;	/* of a write-back */
+	_Bool tainted;
+} cask_call;
+
+/* Begin it on a thread of C's. See cask_away_ended. */
+void cask_start(cask_vol *v, cask_call call, const uint64_t *words,
+    uint64_t number);
 
 /* ---- snapshots; a name has room for CASK_NAME bytes ---- */
 
@@ -254,8 +289,8 @@ void cask_found(cask_vol *v, uint64_t *pairs, uint64_t max, uint64_t *n,
 void cask_file_fault(int kinds);
 /* The sector at off of the file cannot be read until it is written. */
 void cask_bad_sector(int fd, uint64_t off, int error);
-/* Write a journal of what a loss of power could undo to fd. */
-void cask_journal(int fd);
+/* Write an undo log of what a loss of power could undo to fd. */
+void cask_undo_log(int fd);
 
 #define	CASK_COUNT_WORDS	4	/* reads, writes, flushes, bytes */
 void cask_io_counts(uint64_t *words);

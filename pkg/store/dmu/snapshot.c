@@ -141,6 +141,7 @@ cask_snap_return(cask_vol *v, cask_snap *s)
 
 	if (m == NULL)
 		return (ENOMEM);
+	v->settled = 0;	/* the size may change */
 	int e = mark_read(s->os, m);
 	if (e == 0) {
 		dmu_tx_t *tx = dmu_tx_create(v->os);

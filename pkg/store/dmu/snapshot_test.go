@@ -169,10 +169,3 @@ func TestKeepDropCutShort(t *testing.T) {
 		t.Errorf("a snapshot is left: %s", out)
 	}
 }
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

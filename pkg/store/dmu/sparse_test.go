@@ -188,6 +188,7 @@ func TestAgedExtent(t *testing.T) {
 	alone(t)
 	const span, piece = 256 * mib, 128 << 10
 	o := extent(t, span)
+	o.NoJournal = true // the pool is too full for it
 	if err := os.Truncate(o.Path, span*7/4); err != nil {
 		t.Fatal(err)
 	}
@@ -229,6 +230,7 @@ func TestLogStaysInPlace(t *testing.T) {
 	const rounds, flushes, warm = 24, 40, 10
 	dmu.SetFaults(dmu.FaultTrims)
 	o := extent(t, 1024*mib)
+	o.NoJournal = true
 	s := create(t, o)
 	var seq history.Seq
 	var logged uint64

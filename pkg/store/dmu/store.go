@@ -16,14 +16,17 @@ package dmu
 import "C"
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 
+	"github.com/cask-storage/cask/internal/journal"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
 )
@@ -42,7 +45,7 @@ type Store struct {
 	direct bool       // the extent's file is used without the page cache
 
 	readers chan struct{}
-	flushes group[C.int]
+	flushes group[error]
 	calls   sync.WaitGroup // goroutines in ZFS
 
 	suspended chan struct{} // closed by the watcher; inspect may say why
@@ -51,7 +54,7 @@ type Store struct {
 	watcher   sync.WaitGroup
 
 	use    sync.RWMutex  // each call holds it for reading, and Close for writing
-	uses   atomic.Uint64 // calls that have begun
+	uses   atomic.Uint64 // changes and reads so far; looks at the state do not count
 	inside inside        // calls that are in ZFS
 	vol    *C.cask_vol
 	closed bool
@@ -63,6 +66,10 @@ type Store struct {
 	frozen []*frozen
 	size   uint64 // bytes
 
+	journal     *journal.Journal
+	journaled   bool      // the journal gets writes
+	bypassUntil time.Time // but not before this; only Apply uses it
+
 	snaps snapshots
 	keep  keeping
 }
@@ -71,13 +78,14 @@ func newStore(o Options, vol *C.cask_vol, lock medium) *Store {
 	s := &Store{
 		opt: o, vol: vol, lock: lock,
 		readers:   make(chan struct{}, maxReaders),
-		flushes:   group[C.int]{slots: make(chan struct{}, maxFlushes)},
+		flushes:   group[error]{slots: make(chan struct{}, maxFlushes)},
 		suspended: make(chan struct{}),
 		stop:      make(chan struct{}),
 	}
 	w := s.words()
 	s.info = store.Info{BlockSize: uint32(w[1])}
 	s.size, s.mark = uint64(w[0]), history.Seq(w[2])
+	s.journal = journal.New(behind{s}, journal.Config{Record: int(w[1]), Table: tableSize, Ring: ringBytes})
 	return s
 }
 
@@ -101,7 +109,6 @@ func (s *Store) inspect() error {
 // enter begins a call, and leave ends it.
 func (s *Store) enter(what string) error {
 	s.use.RLock()
-	s.uses.Add(1)
 	if s.closed {
 		s.use.RUnlock()
 		return fmt.Errorf("%s of extent %s: %w", what, s.opt.Path, store.ErrClosed)
@@ -116,6 +123,7 @@ func (s *Store) enterChange(what string) error {
 	if err := s.enter(what); err != nil {
 		return err
 	}
+	s.uses.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed != nil {
@@ -143,6 +151,9 @@ func (s *Store) Describe() string {
 		how = "vhost-user"
 	case s.direct:
 		how = Engine() + ", O_DIRECT"
+	}
+	if !s.journaled {
+		how += ", without the journal"
 	}
 	return fmt.Sprintf("%s, %d bytes in blocks of %d, I/O by %s", s.opt.Path, s.Info().Size, s.info.BlockSize, how)
 }
@@ -176,9 +187,15 @@ func (s *Store) Apply(ops []store.Op) error {
 	if err := s.Info().Check(ops); err != nil {
 		return fmt.Errorf("extent %s: %w", s.opt.Path, err)
 	}
-	var err error
 	for done := 0; done < len(ops); {
-		n, e := s.applySome(ops[done:])
+		n, err := s.applyJournaled(ops[done:])
+		if err != nil {
+			return s.fail(err)
+		}
+		var e C.int
+		if n == 0 {
+			n, e = s.applySome(ops[done:])
+		}
 		done += n
 		switch {
 		case e == 0:
@@ -236,17 +253,17 @@ func (s *Store) ReadAt(p []byte, off uint64) error {
 	if err := s.Info().CheckRead(len(p), off); err != nil {
 		return fmt.Errorf("extent %s: %w", s.opt.Path, err)
 	}
-	if len(p) == 0 {
-		return nil
-	}
-	if e := s.read(p, off); e != 0 {
-		return fmt.Errorf("read of %d+%d: %w", off, len(p), s.failedCall("read", e))
+	for _, rest := range s.journal.Read(p, off) {
+		if e := s.read(p[rest.Off-off:][:rest.Len], rest.Off); e != 0 {
+			return fmt.Errorf("read of %d+%d: %w", off, len(p), s.failedCall("read", e))
+		}
 	}
 	return nil
 }
 
 // read fills p, which is not empty.
 func (s *Store) read(p []byte, off uint64) C.int {
+	s.uses.Add(1)
 	s.readers <- struct{}{}
 	defer func() { <-s.readers }()
 	if e := reading.do(s, p, off); e != C.int(syscall.EAGAIN) {
@@ -263,10 +280,12 @@ func (s *Store) Flush() error {
 		return err
 	}
 	defer s.leave()
-	e := s.flushes.do(func() C.int {
-		return s.guarded(func() C.int { return C.cask_flush(s.vol) })
+	return s.flushes.do(func() error {
+		if inUse, err := s.journal.Flush(); inUse {
+			return cmp.Or(s.Err(), err)
+		}
+		return s.failedCall("flush", s.guarded(func() C.int { return C.cask_flush(s.vol) }))
 	})
-	return s.failedCall("flush", e)
 }
 
 // Grow implements store.Grower.
@@ -306,6 +325,16 @@ func (s *Store) Close() error {
 		return fmt.Errorf("close of extent %s: %w", s.opt.Path, store.ErrClosed)
 	}
 	s.closed = true
+	err := s.closePool()
+	if s.vol != nil {
+		return err
+	}
+	return errors.Join(err, s.lock.Close())
+}
+
+// closePool ends all use of the pool. Then vol is nil, unless that was given up.
+func (s *Store) closePool() error {
+	drained := s.journal.Drain()
 	e := s.sync()
 	close(s.stop)
 	s.watcher.Wait()
@@ -317,7 +346,7 @@ func (s *Store) Close() error {
 	}
 	staying.free()
 	s.vol = nil
-	return errors.Join(failed("close", s.opt.Path, e), s.lock.Close())
+	return errors.Join(drained, failed("close", s.opt.Path, e))
 }
 
 var (

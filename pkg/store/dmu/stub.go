@@ -89,6 +89,9 @@ func (*Store) Scrubbing() (store.ScrubStatus, error) { return store.ScrubStatus{
 // Rotten implements store.Scrubber.
 func (*Store) Rotten() (block.Set, uint64, error) { return nil, 0, ErrUnsupported }
 
+// Lost implements store.Recoverer.
+func (*Store) Lost() (block.Set, error) { return nil, ErrUnsupported }
+
 // Freeze implements store.Comparer.
 func (*Store) Freeze() (store.Frozen, error) { return nil, ErrUnsupported }
 

@@ -32,3 +32,12 @@ wait_stable(cask_vol *v, uint64_t txg)
 	txg_wait_synced(dmu_objset_pool(v->os), txg);
 	return (file_flush_error(v->path));
 }
+
+uint64_t
+available(cask_vol *v)
+{
+	uint64_t referenced, bytes, objects, free_objects;
+
+	dmu_objset_space(v->os, &referenced, &bytes, &objects, &free_objects);
+	return (bytes);
+}

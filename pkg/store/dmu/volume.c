@@ -137,13 +137,10 @@ cask_info(cask_vol *v, uint64_t *words)
 }
 
 void
-cask_space(cask_vol *v, uint64_t *used, uint64_t *available)
+cask_space(cask_vol *v, uint64_t *used, uint64_t *room)
 {
-	uint64_t referenced, objects, free_objects;
-
 	*used = metaslab_class_get_alloc(spa_normal_class(v->spa));
-	dmu_objset_space(v->os, &referenced, available, &objects,
-	    &free_objects);
+	*room = available(v);
 }
 
 int

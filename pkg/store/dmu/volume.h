@@ -14,6 +14,7 @@
 #define	MARK_OBJ	3ULL
 #define	META_OBJ	4ULL
 #define	REGION_OBJ	5ULL
+#define	RING_OBJ	6ULL
 
 #define	MARK_MAGIC	0x4b52414d4b534143ULL	/* "CASKMARK" */
 #define	META_MAGIC	0x4154454d4b534143ULL	/* "CASKMETA" */
@@ -68,6 +69,17 @@ typedef struct {
 #define	REGION_BLOCK	4096
 #define	REGIONS_MAX	(256ULL << 10)	/* 2 MiB, read whole by cask_changed */
 
+/* Object 6, frozen: see ring.c. */
+#define	RING_BLOCK	(128ULL << 10)
+#define	RING_BLOCKS	(CASK_RING_BYTES / RING_BLOCK)
+
+/*
+ * A write-back cannot be refused. So the journal takes writes only while the
+ * pool has this much room: several times what two tables take.
+ */
+#define	TABLE_RESERVE	(64ULL << 20)
+
+_Static_assert(RING_BLOCKS <= PIECES_MAX, "the ring is read at once");
 _Static_assert(sizeof (checkpoint_t) == 16, "frozen");
 _Static_assert(sizeof (ghost_t) == 24, "frozen");
 _Static_assert(offsetof(mark_t, ring) == 64, "frozen");
@@ -95,6 +107,8 @@ struct cask_vol {
 	taskq_t *trimmer;		/* see cask_trim */
 	uint64_t snapshots;		/* temporary ones made so far; atomic */
 	uint64_t rewound;		/* see log_rewind */
+	uint64_t ring[RING_BLOCKS];	/* where its blocks are in the vdev */
+	int settled;			/* see records_settle */
 	/* a hashed set of the blocks written in TXG fresh_txg; see ghost.c */
 	uint64_t *fresh;
 	uint64_t fresh_txg;
@@ -125,6 +139,30 @@ typedef struct {
 } op_t;
 
 _Static_assert(sizeof (op_t) == CASK_OP_WORDS * sizeof (uint64_t), "flat");
+
+/* A whole record as Go passes it. */
+typedef struct {
+	uint64_t blkid;
+	char *data;
+	uint64_t rewritten;	/* see journal.Record */
+} record_t;
+
+_Static_assert(sizeof (record_t) == CASK_RECORD_WORDS * sizeof (uint64_t),
+    "flat");
+
+/* The number of the indirect block above a record. */
+static inline uint64_t
+parent_of(const cask_vol *v, uint64_t blkid)
+{
+	return (blkid >> (v->dn->dn_indblkshift - SPA_BLKPTRSHIFT));
+}
+
+static inline blkptr_t *
+pointer_in(const cask_vol *v, dmu_buf_impl_t *parent, uint64_t blkid)
+{
+	return ((blkptr_t *)parent->db.db_data + P2PHASE(blkid,
+	    1ULL << (v->dn->dn_indblkshift - SPA_BLKPTRSHIFT)));
+}
 
 static inline const char *
 data_of(const op_t *op)
@@ -160,6 +198,8 @@ void size_set(cask_vol *v, uint64_t size, dmu_tx_t *tx);
 void ghost_write(cask_vol *v, uint64_t off, uint64_t len, const char *data,
     dmu_tx_t *tx);
 void ghost_unmap(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx);
+/* The range may have had other content since the last TXG. */
+void ghost_add(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx);
 /* Does a write have a block's worth of zeroes, so that region_set is needed? */
 int has_zero_piece(cask_vol *v, uint64_t off, uint64_t len, const char *data);
 void region_hold(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx);
@@ -170,8 +210,10 @@ uint64_t ghost_copy_of(const mark_t *m, uint64_t txg, ghost_t *out);
 
 /* transaction.c: assign tx to a TXG. After an error it is aborted. */
 int tx_assign(cask_vol *v, dmu_tx_t *tx, int may_block);
-/* Wait until txg is stable; 0: the open one. */
+/* Wait until txg is stable; 0: the open one and two more. */
 int wait_stable(cask_vol *v, uint64_t txg);
+/* Bytes that the volume can still take. */
+uint64_t available(cask_vol *v);
 
 /* blocks.c: the blocks that a change touches */
 #define	TX_OPS	64	/* operations in one transaction; a bit for each */
@@ -189,6 +231,7 @@ int read_blocks(dnode_t *dn, uint64_t off, uint64_t len, void *buf);
  */
 void each_partial(cask_vol *v, const op_t *ops, uint64_t n,
     void (*f)(cask_vol *, uint64_t, void *), void *arg);
+void prefetch_indirect(cask_vol *v, uint64_t blkid, void *unused);
 void hold_partial(cask_vol *v, const op_t *ops, uint64_t n, partial_t *held);
 void release_partial(partial_t *held);
 /* Can the indirect blocks above a range be read? */
@@ -231,8 +274,24 @@ void lost_written(cask_vol *v, const op_t *op);
 int lost_note(cask_vol *v);
 void lost_free(cask_vol *v);
 
+/* ring.c: the pool names key from this TXG on. In syncing context. */
+void ring_name_key(cask_vol *v, uint64_t key, dmu_tx_t *tx);
+
+/* records.c: hold and read the indirect block above a record. The tag is v. */
+int parent_hold(cask_vol *v, uint64_t blkid, dmu_buf_impl_t **out);
+/* Wait until the indirect blocks say all that was changed through the DMU. */
+int records_settle(cask_vol *v);
+/* Write records to new places in txg, which is open. */
+int records_write(cask_vol *v, const record_t *r, uint64_t n, uint64_t txg,
+    blkptr_t *bps);
+
+/* writeback.c: see CASK_CALL_WRITE_BACK */
+int write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c);
+
 /* replay.c */
 int log_replay(cask_vol *v);
+/* The writes of the journal, which have no Seq. Damage is handled likewise. */
+int redo_writes(cask_vol *v, const op_t *ops, uint64_t n);
 
 /* snapshot.c: destroy the temporary snapshots that a crash has left */
 void snapshot_clean_up(cask_vol *v);

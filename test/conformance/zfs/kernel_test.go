@@ -71,7 +71,8 @@ func content(seed int64, b []byte, each func(off int, data []byte)) {
 // write makes a volume at path: content, a snapshot, more content that is flushed.
 // It closes the volume when its input ends, unless it is killed before that.
 func write(path string) error {
-	s, err := dmu.Create(dmu.Options{Path: path, Size: size, Pool: pool})
+	// After a crash, stock ZFS replays its own log, and refuses a pool that needs the journal.
+	s, err := dmu.Create(dmu.Options{Path: path, Size: size, Pool: pool, NoJournal: filepath.Base(path) == "crashed"})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,105 @@
+//go:build cgo && linux
+
+package dmu
+
+// #include "shim.h"
+import "C"
+
+import (
+	"runtime"
+	"time"
+	"unsafe"
+
+	"github.com/cask-storage/cask/internal/journal"
+	"github.com/cask-storage/cask/pkg/store"
+)
+
+const ringBytes = C.CASK_RING_BYTES
+
+// bypassFor is how long writes go through the DMU and its log after an operation that the
+// journal does not take. Unmaps come in crowds, and each change of the way costs two TXGs. Only
+// tests change it.
+var bypassFor = time.Second
+
+// applyJournaled gives the journal the first of ops, and returns how many it has taken. After
+// none, it is drained: the DMU may get the next one.
+func (s *Store) applyJournaled(ops []store.Op) (n int, err error) {
+	if err := s.Err(); err != nil { // memory would take the writes
+		return 0, err
+	}
+	if s.journaled && time.Now().After(s.bypassUntil) {
+		n, err = s.journal.Write(ops)
+		if n == 0 && plain(&ops[0]) {
+			s.bypassUntil = time.Now().Add(bypassFor)
+		}
+	}
+	if n == 0 && err == nil {
+		return 0, s.journal.Drain()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range n {
+		s.mark = max(s.mark, ops[i].Seq)
+	}
+	return n, err
+}
+
+// enterDrained begins a change that needs the pool to have all operations.
+func (s *Store) enterDrained(what string) error {
+	if err := s.enterChange(what); err != nil {
+		return err
+	}
+	err := s.journal.Drain()
+	if err != nil {
+		s.leave()
+	}
+	return err
+}
+
+// behind is the store as its journal sees it. It implements journal.Pool.
+type behind struct{ s *Store }
+
+// encodeRecords writes records as C expects them, and pins their data.
+func encodeRecords(records []journal.Record, pins *runtime.Pinner) []uint64 {
+	words := make([]uint64, 0, len(records)*C.CASK_RECORD_WORDS)
+	for _, r := range records {
+		var data, rewritten uint64
+		if r.Data != nil {
+			pins.Pin(&r.Data[0])
+			data = uint64(uintptr(unsafe.Pointer(&r.Data[0])))
+		}
+		if r.Rewritten {
+			rewritten = 1
+		}
+		words = append(words, r.Number, data, rewritten)
+	}
+	return words
+}
+
+// Load implements journal.Pool.
+func (b behind) Load(records []journal.Record) bool {
+	pins, n := new(runtime.Pinner), C.uint64_t(len(records))
+	if n > fewOps {
+		return b.s.away(C.cask_call{kind: C.CASK_CALL_LOAD, n: n}, encodeRecords(records, pins), pins).code == 0
+	}
+	return b.s.guarded(func() C.int {
+		defer pins.Unpin()
+		words := encodeRecords(records, pins)
+		return C.cask_load(b.s.vol, (*C.uint64_t)(unsafe.Pointer(&words[0])), n)
+	}) == 0
+}
+
+// Append implements journal.Pool.
+func (b behind) Append(p []byte, off int) error {
+	return b.s.failedCall("write the journal of", b.s.guarded(func() C.int {
+		return C.cask_ring_write(b.s.vol, C.uint64_t(off), C.uint64_t(len(p)), unsafe.Pointer(&p[0]))
+	}))
+}
+
+// WriteBack implements journal.Pool.
+func (b behind) WriteBack(w journal.WriteBack) error {
+	pins := new(runtime.Pinner)
+	call := C.cask_call{kind: C.CASK_CALL_WRITE_BACK, n: C.uint64_t(len(w.Records)),
+		seq: C.uint64_t(w.Mark.Seq), tainted: C._Bool(w.Mark.Tainted), key: C.uint64_t(w.Key)}
+	return b.s.failedCall("write the journal's records to", b.s.away(call, encodeRecords(w.Records, pins), pins).code)
+}

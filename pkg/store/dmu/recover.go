@@ -1,0 +1,85 @@
+//go:build cgo && linux
+
+package dmu
+
+// #include "shim.h"
+import "C"
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"syscall"
+	"unsafe"
+
+	"github.com/cask-storage/cask/internal/journal"
+	"github.com/cask-storage/cask/pkg/history"
+	"github.com/cask-storage/cask/pkg/store"
+)
+
+// startJournal brings the pool up to date after a crash, and makes the ring if there is none.
+// A pool without room for a ring works without the journal.
+func (s *Store) startJournal() error {
+	key := new(C.uint64_t)
+	if e := s.guarded(func() C.int { return C.cask_ring_key(s.vol, key) }); e != 0 {
+		return s.failedCall("read the features of", e)
+	}
+	find := func() C.int { return C.cask_ring_find(s.vol) }
+	e := s.guarded(find)
+	if *key != 0 {
+		if err := s.replay(journal.Key(*key), e); err != nil {
+			return err
+		}
+	}
+	if s.opt.NoJournal {
+		return nil
+	}
+	if e == C.int(syscall.ENOENT) {
+		if e = s.guarded(func() C.int { return C.cask_ring_make(s.vol) }); e == 0 {
+			e = s.guarded(find)
+		}
+	}
+	if s.journaled = e == 0; givenUp(e) {
+		return s.failedCall("make the journal of", e)
+	}
+	return nil
+}
+
+// replay gives the pool what the ring has. The mark moves last, in the TXG that removes the key.
+// So a replay that is interrupted is done again from its start.
+func (s *Store) replay(key journal.Key, found C.int) error {
+	m, err := s.readRing(key, found)
+	if err != nil && !s.opt.AcceptLoss {
+		return fmt.Errorf("extent %s: %w; rebuild the replica, or accept an older state with cask-replica --replay FILE --accept-loss", s.opt.Path, err)
+	}
+	pins := new(runtime.Pinner)
+	if e := s.away(C.cask_call{kind: C.CASK_CALL_REDO, n: C.uint64_t(len(m.Writes))}, encode(m.Writes, pins), pins).code; e != 0 {
+		return s.failedCall("replay the journal of", e)
+	}
+	if err := (behind{s}).WriteBack(journal.WriteBack{Mark: m.Mark}); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mark = history.Seq(s.words()[2])
+	return nil
+}
+
+// readRing returns what the pool lacks. With an error it returns the part that can be used.
+func (s *Store) readRing(key journal.Key, found C.int) (journal.Missing, error) {
+	if found != 0 {
+		return journal.Missing{}, fmt.Errorf("the pool needs its journal, which cannot be found (%v): %w", syscall.Errno(found), store.ErrCorrupt)
+	}
+	ring := journal.Aligned(ringBytes)
+	var unread error
+	if e := s.guarded(func() C.int { return C.cask_ring_read(s.vol, unsafe.Pointer(&ring[0])) }); givenUp(e) {
+		return journal.Missing{}, class(e)
+	} else if e != 0 {
+		unread = fmt.Errorf("the journal cannot be read (%v): %w", syscall.Errno(e), store.ErrCorrupt)
+	}
+	m, err := journal.Recover(ring, key)
+	if invalid := s.Info().Check(m.Writes); invalid != nil {
+		return journal.Missing{}, fmt.Errorf("the journal does not fit the volume (%v): %w", invalid, store.ErrCorrupt) //nolint:errorlint // one class
+	}
+	return m, cmp.Or(unread, err)
+}

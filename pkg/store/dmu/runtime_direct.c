@@ -1,0 +1,152 @@
+//go:build cgo && linux
+
+/*
+ * Transfers to and from a pool's extent that are no zios: the caller owns the
+ * space. A write that fails suspends the pool, as one of ZFS does.
+ */
+#include "runtime_impl.h"
+#include <sys/vdev_impl.h>
+
+typedef struct {
+	pthread_mutex_t lock;
+	pthread_cond_t ended;
+	int left;		/* requests */
+	int error;		/* the first one */
+} transfer_t;
+
+typedef struct {
+	io_t io;
+	struct iovec iov;
+	transfer_t *of;
+} direct_io_t;
+
+static void
+piece_done(io_t *io, int error)
+{
+	transfer_t *t = ((direct_io_t *)io)->of;
+
+	if (error == 0)
+		error = fault_call(io);
+	undo_end(io, error);
+	(void) pthread_mutex_lock(&t->lock);
+	if (t->error == 0)
+		t->error = error;
+	if (--t->left == 0)
+		(void) pthread_cond_signal(&t->ended);
+	(void) pthread_mutex_unlock(&t->lock);
+}
+
+static void
+start_piece(direct_io_t *d, int alone)
+{
+	undo_begin(&d->io);
+	int e = fault_call(&d->io);
+	if (e == 0)
+		e = fault_sector(&d->io);
+	if (e != 0)
+		piece_done(&d->io, e);
+	else if (alone)
+		io_here(&d->io);
+	else
+		io_submit(&d->io);
+}
+
+/* Do all pieces at once, each like kind, and wait for them. */
+static int
+transfer_pieces(const extent_t *x, io_t kind, const pieces_t *p)
+{
+	transfer_t t = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER,
+	    p->n, 0 };
+	direct_io_t *all = calloc(p->n + 1, sizeof (*all));
+
+	VERIFY3P(all, !=, NULL);
+	io_gather();
+	for (int i = 0; i < p->n; i++) {
+		direct_io_t *d = &all[i];
+		*d = (direct_io_t){ kind, { p->of[i].data, p->of[i].len }, &t };
+		d->io.fd = x->fd;
+		d->io.vhost = x->vhost;
+		d->io.off = VDEV_LABEL_START_SIZE + p->of[i].off;
+		d->io.len = p->of[i].len;
+		d->io.iov = &d->iov;
+		d->io.parts = 1;
+		d->io.done = piece_done;
+		start_piece(d, p->n == 1);
+	}
+	io_release();
+	(void) pthread_mutex_lock(&t.lock);
+	while (t.left > 0)
+		(void) pthread_cond_wait(&t.ended, &t.lock);
+	(void) pthread_mutex_unlock(&t.lock);
+	free(all);
+	return (t.error);
+}
+
+void
+pieces_add(pieces_t *p, uint64_t off, char *data, uint64_t len)
+{
+	piece_t *last = &p->of[MAX(p->n, 1) - 1];
+
+	if (p->n > 0 && last->off + last->len == off &&
+	    last->data + last->len == data) {
+		last->len += len;
+		return;
+	}
+	VERIFY3S(p->n, <, PIECES_MAX);
+	p->of[p->n++] = (piece_t){ off, data, len };
+}
+
+/* The extent stays open until leave_extent. NULL: ZFS has given it up. */
+static const extent_t *
+enter_extent(spa_t *spa)
+{
+	spa_config_enter(spa, SCL_ZIO, spa, RW_READER);
+	return (spa->spa_root_vdev->vdev_child[0]->vdev_tsd);
+}
+
+static void
+leave_extent(spa_t *spa)
+{
+	spa_config_exit(spa, SCL_ZIO, spa);
+}
+
+int
+direct_read(spa_t *spa, const pieces_t *p)
+{
+	const extent_t *x = enter_extent(spa);
+	int e = x == NULL ? ENXIO :
+	    transfer_pieces(x, (io_t){ .kind = IO_READ }, p);
+
+	leave_extent(spa);
+	return (e);
+}
+
+/* One write to a file can be stable by itself. With FUA it needs no flush. */
+static int
+write_to(const extent_t *x, const pieces_t *p, int stable)
+{
+	int itself = stable && p->n == 1 && x->vhost == NULL;
+	int e = transfer_pieces(x,
+	    (io_t){ .kind = IO_WRITE, .stable = itself }, p);
+
+	if (e != 0) {
+		extent_failed(x, IO_WRITE, e);
+		return (CASK_SUSPENDED);
+	}
+	if (!stable)
+		return (0);
+	return (itself ? extent_flushed(x) : extent_flush(x));
+}
+
+int
+direct_write(spa_t *spa, const pieces_t *p, int stable)
+{
+	if (spa_suspended(spa))
+		return (CASK_SUSPENDED);
+	const extent_t *x = enter_extent(spa);
+	int e = x == NULL ? CASK_SUSPENDED : write_to(x, p, stable);
+	leave_extent(spa);
+	if (e == CASK_SUSPENDED)
+		zio_suspend(spa, NULL, ZIO_SUSPEND_IOERR);
+	return (e);
+}

@@ -48,9 +48,9 @@ case ${1:-} in
 compare) compare ;;
 "")
   programs .
-  bench 1 nvme/tcp,iscsi
+  bench 1 nvme/tcp,iscsi -idle 40s
   database
-  step "the tables are above; bench.json and bench.svg are in build and in build/database"
+  step "the tables are above; bench.json, bench.svg and ratios.svg are in build and in build/database"
   ;;
 *) die "usage: bench.sh [compare]" ;;
 esac

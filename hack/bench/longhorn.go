@@ -45,6 +45,7 @@ func newLonghorn(ctx context.Context, replicas int, o options) (*longhorn, error
 	if err == nil {
 		err = configure(ctx, filepath.Join(o.longhorn, "lh-tgtadm"), control, "--bstype", "longhorn", "-b", l.socket, "--bsopts", "size="+size)
 	}
+	l.servers = append(l.servers, children(l.servers)...)
 	if err == nil {
 		l.dev, err = initiator.Attach(ctx, initiator.Config{Addr: portal, Target: tgtdNode, Initiator: us, LUN: scsi.LUN(1)})
 	}

@@ -11,8 +11,9 @@
 //
 // # Output
 //
-// A table on standard output while it runs; in DIR bench.json (an array of Row),
-// bench.svg, and for each system a file for benchstat, bench-NAME.txt.
+// A table on standard output while it runs, and then the ratios to Longhorn and the local
+// disk. In DIR bench.json (an array of Row), bench.svg, ratios.svg, and for each system a
+// file for benchstat, bench-NAME.txt.
 package main
 
 import (
@@ -31,6 +32,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cask-storage/cask/internal/procs"
 	"github.com/cask-storage/cask/internal/slack"
 	"github.com/cask-storage/cask/pkg/attach"
 )
@@ -85,6 +87,7 @@ type options struct {
 	record   uint64 // size of the volume's records, bytes; 0: the default
 	encrypt  bool   // between target and replicas
 	time     time.Duration
+	idle     time.Duration // after the last case
 	rounds   int
 	only     *regexp.Regexp
 	out      string
@@ -111,6 +114,7 @@ func parse() (options, error) {
 	flag.BoolVar(&o.database, "database", false, "measure transactions of PostgreSQL in place of requests (root)")
 	flag.StringVar(&o.longhorn, "longhorn", "", "directory with longhorn, lh-tgtd and lh-tgtadm, to measure that too")
 	flag.DurationVar(&o.time, "time", 3*time.Second, "of each case")
+	flag.DurationVar(&o.idle, "idle", 0, "wait so long at the end, and print the memory of idle replicas")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often everything is measured")
 	flag.StringVar(&o.out, "out", "build", "directory of the results")
 	work := flag.String("work", os.TempDir(), "directory for the volumes' data")
@@ -164,6 +168,9 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(o.dir)
+	if o.database {
+		go procs.Fit(ctx, procs.CPU) // ends with ctx; as in the process that attaches a volume on a node
+	}
 	systems, err := o.systems(ctx)
 	if err == nil && o.database {
 		systems, err = o.databases(ctx, systems)
@@ -171,6 +178,9 @@ func run(ctx context.Context) error {
 	var rows []Row
 	if err == nil {
 		rows, err = o.measure(ctx, systems)
+	}
+	if err == nil && o.idle > 0 {
+		o.rest(ctx, systems)
 	}
 	for _, s := range systems {
 		err = errors.Join(err, s.close())
@@ -254,6 +264,21 @@ func (o options) measure(ctx context.Context, systems []system) ([]Row, error) {
 	return rows, nil
 }
 
+// rest prints how much memory a replica of each volume keeps when it has been idle.
+func (o options) rest(ctx context.Context, systems []system) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(o.idle):
+	}
+	for _, s := range systems {
+		if v, ok := s.(*caskVolume); ok {
+			fmt.Printf("%s, %d replicas, %s: after %v without requests a replica has %.0f MB\n",
+				v.name(), v.replicas, v.frontend, o.idle, rss(v.servers[1:])/float64(v.replicas))
+		}
+	}
+}
+
 // errNotMeant is the class of a case that a system does not do.
 var errNotMeant = errors.New("not meant for this system")
 
@@ -262,11 +287,10 @@ func (o options) write(rows []Row) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(o.out, "bench.json"), append(b, '\n'), 0o644); err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(o.out, "bench.svg"), plot(medians(rows)), 0o644); err != nil {
-		return err
+	for name, content := range map[string][]byte{"bench.json": append(b, '\n'), "bench.svg": plotCPU(rows), "ratios.svg": plotRatios(rows)} {
+		if err := os.WriteFile(filepath.Join(o.out, name), content, 0o644); err != nil {
+			return err
+		}
 	}
 	return benchstat(o.out, rows)
 }

@@ -97,3 +97,16 @@ func percentiles(d []time.Duration) (p50, p99, p999 float64) {
 	at := func(p float64) float64 { return float64(d[int(p*float64(len(d)-1))].Nanoseconds()) / 1e3 }
 	return at(0.5), at(0.99), at(0.999)
 }
+
+// children lists the processes that pids have started.
+func children(pids []int) (out []int) {
+	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range stats {
+		b, _ := os.ReadFile(file)
+		_, rest, _ := strings.Cut(string(b), ") ")
+		if f := strings.Fields(rest); len(f) > 1 && slices.Contains(pids, int(number(f[1]))) {
+			out = append(out, int(number(filepath.Base(filepath.Dir(file)))))
+		}
+	}
+	return out
+}

@@ -3,11 +3,8 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"html"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -52,50 +49,6 @@ func benchstat(dir string, rows []Row) error {
 	return nil
 }
 
-const (
-	barHeight, barGap, groupGap = 14, 2, 14
-	left, width                 = 320, 520
-)
-
-// plot draws CPU time per operation as bars, of one row for each case and system.
-func plot(rows []Row) []byte {
-	var order []string
-	groups := map[string]map[string]Row{}
-	var longest float64
-	for _, r := range rows {
-		if groups[r.workload()] == nil {
-			groups[r.workload()] = map[string]Row{}
-			order = append(order, r.workload())
-		}
-		groups[r.workload()][fmt.Sprintf("%d replicas, %s%s", r.Replicas, r.System, r.suffix(", iscsi"))] = r
-		longest = max(longest, r.CPU)
-	}
-	var b bytes.Buffer
-	y := 40
-	for _, w := range order {
-		fmt.Fprintf(&b, `<text x="8" y="%d" font-weight="bold">%s</text>`+"\n", y+12, html.EscapeString(w))
-		for _, name := range slices.Sorted(maps.Keys(groups[w])) {
-			r := groups[w][name]
-			long := r.CPU / longest * width
-			fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text><rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`,
-				left-6, y+12, html.EscapeString(name), left, y, long, barHeight, color(r))
-			fmt.Fprintf(&b, `<text x="%.1f" y="%d">%.0f µs, %.0f per second</text>`+"\n", left+long+4, y+12, r.CPU, r.IOPS)
-			y += barHeight + barGap
-		}
-		y += groupGap
-	}
-	head := fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="11">`+
-		`<rect width="100%%" height="100%%" fill="white"/><text x="8" y="20" font-size="14">CPU time of all server processes per operation</text>`+"\n",
-		left+width+170, y+10)
-	return append([]byte(head), append(b.Bytes(), "</svg>\n"...)...)
-}
-
-func color(r Row) string {
-	switch {
-	case r.Replicas == 0:
-		return "#999999"
-	case r.Replicas == 1:
-		return "#5b9bd5"
-	}
-	return "#1f4e79"
+func (r Row) label() string {
+	return fmt.Sprintf("%d replicas, %s%s", r.Replicas, r.System, r.suffix(", iscsi"))
 }

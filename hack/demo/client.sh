@@ -30,6 +30,7 @@ wait_for_database() {
 }
 
 run_pgbench() {
+  touch "$WORK/history" # the database may go away before the first round
   wait_for_database
   until pgbench -q -i -s "${SCALE:-5}" "$CONNECTION"; do sleep 1; done
   until stopped; do

@@ -61,7 +61,7 @@ with_engine() {
 # RACES are the packages with much concurrency and no cluster.
 RACES=(./pkg/attach/... ./pkg/block/origin ./pkg/ioc/... ./pkg/iscsi/... ./pkg/nvme/... ./pkg/replica/... ./pkg/replication/... ./pkg/scsi/...
   ./pkg/store/memstore ./pkg/target/... ./pkg/volume ./csi/... ./controllers/...
-  ./internal/{attachprocess,disks,frontend,iocprocess,reservations,snapshots,targetprocess}/...)
+  ./internal/{attachprocess,disks,frontend,iocprocess,journal,reservations,snapshots,targetprocess}/...)
 
 unit() {
   local engine

@@ -22,8 +22,9 @@ func (s *Store) BeginScrub() error { return s.scrub(0) }
 // PauseScrub implements store.Scrubber.
 func (s *Store) PauseScrub() error { return s.scrub(1) }
 
+// scrub drains the journal first: ZFS would find damaged blocks that a repair has replaced.
 func (s *Store) scrub(pause C.int) error {
-	if err := s.enterChange("scrub"); err != nil {
+	if err := s.enterDrained("scrub"); err != nil {
 		return err
 	}
 	defer s.leave()

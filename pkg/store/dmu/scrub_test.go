@@ -49,7 +49,7 @@ func scrub(t *testing.T, s *dmu.Store) (block.Set, uint64) {
 }
 
 // TestScrub: a scrub finds exactly the damaged blocks. To write them again repairs them: the
-// next scrub, and zdb, find nothing.
+// next scrub finds nothing, even while the journal has the repairs. Nor does zdb.
 func TestScrub(t *testing.T) {
 	o := extent(t, 64*mib)
 	o.Compression = "off"
@@ -81,10 +81,6 @@ func TestScrub(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	s = open(t, o)
 	time.Sleep(1100 * time.Millisecond) // the end of a scrub is known in seconds
 	if found, others := scrub(t, s); len(found) > 0 || others > 0 {
 		t.Errorf("after the repair: %v and %d others", found, others)

@@ -107,7 +107,7 @@ func (d *database) run(ctx context.Context, w work) (Row, error) {
 	cost, n := used(all).minus(before), float64(number(m[1]))
 	r := Row{System: d.name(), Replicas: d.disk.replicas, Frontend: d.disk.frontend, IOPS: float64(number(m[2])),
 		CPU: float64(cost.cpu.Microseconds()) / n, Switches: float64(cost.switches) / n, Faults: float64(cost.faults) / n, RSS: rss(d.disk.servers)}
-	_, err = d.shell("pg psql -c checkpoint; sync") // or the next system would pay for it
+	_, err = d.shell("pg psql -c checkpoint") // or the next system would pay for it
 	settle(ctx, all)
 	return r, cmp.Or(err, ctx.Err())
 }

@@ -248,6 +248,7 @@ func (o options) measure(ctx context.Context, systems []system) ([]Row, error) {
 				continue
 			}
 			for _, s := range systems {
+				syscall.Sync() // or the first flush would pay for what the system before has left in the disk's cache
 				r, err := s.run(ctx, w)
 				if errors.Is(err, errNotMeant) {
 					continue

@@ -330,7 +330,9 @@ func zdbPath(t *testing.T) string {
 // zdb runs stock ZFS's zdb on a closed extent.
 func zdb(t *testing.T, o dmu.Options, args ...string) []byte {
 	t.Helper()
-	out, err := exec.Command(zdbPath(t), append([]string{"-e", "-p", filepath.Dir(o.Path)}, args...)...).CombinedOutput()
+	// By default it waits up to 6 s at its end, until what it has read ahead may leave its cache.
+	how := []string{"-o", "zfs_arc_min_prescient_prefetch_ms=1", "-o", "zfs_arc_min_prefetch_ms=1", "-e", "-p", filepath.Dir(o.Path)}
+	out, err := exec.Command(zdbPath(t), append(how, args...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("zdb %v: %v\n%s", args, err, out)
 	}

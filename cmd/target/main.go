@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -38,8 +39,13 @@ type options struct {
 	replicas, zones map[quorum.ReplicaID]string
 }
 
+// ballast counts for Go's collector, and takes no memory because it is never touched. The heap
+// in use is so small that it would be collected after every few hundred writes.
+var ballast = make([]byte, 8<<20)
+
 func main() {
 	slack.Set(slack.Go)
+	defer runtime.KeepAlive(ballast)
 	o, err := parse(flag.NewFlagSet("cask-target", flag.ExitOnError), os.Args[1:])
 	if err != nil {
 		os.Exit(2)

@@ -5,6 +5,7 @@
 #include <sys/arc_impl.h>
 #include <jemalloc/jemalloc.h>
 
+extern kmem_cache_t *zio_buf_cache[], *zio_data_buf_cache[];
 extern int spa_asize_inflation;
 extern int zfs_flags;
 extern int zfs_abd_scatter_enabled;
@@ -86,6 +87,27 @@ tune_io(void)
 	zfs_embedded_slog_min_ms = 16;
 }
 
+/*
+ * In user space ZFS describes a cache for each multiple of 512 bytes up to 16
+ * MiB, which takes 3 MB. Above the largest record, sizes can share one.
+ */
+static void
+share_buffer_caches(void)
+{
+	const size_t step = SPA_OLD_MAXBLOCKSIZE >> SPA_MINBLOCKSHIFT;
+
+	for (size_t c = step; c < SPA_MAXBLOCKSIZE >> SPA_MINBLOCKSHIFT; c++) {
+		size_t shared = c | (step - 1);
+		if (c == shared)
+			continue;
+		if (zio_data_buf_cache[c] != zio_buf_cache[c])
+			kmem_cache_destroy(zio_data_buf_cache[c]);
+		kmem_cache_destroy(zio_buf_cache[c]);
+		zio_buf_cache[c] = zio_buf_cache[shared];
+		zio_data_buf_cache[c] = zio_data_buf_cache[shared];
+	}
+}
+
 static void
 start(void)
 {
@@ -101,6 +123,7 @@ start(void)
 	alloc_init();
 	io_engine = io_select(io_engine, &io_why);
 	kernel_init(SPA_MODE_READ | SPA_MODE_WRITE);
+	share_buffer_caches();
 }
 
 /* ZFS's tunables take no less than 64 MiB, for blocks of 16 MiB. */

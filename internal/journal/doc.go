@@ -1,6 +1,7 @@
 // Package journal stands in front of a pool, and makes commits cheap. Writes go into a table in
 // memory. A flush appends what has changed to a ring on the disk, by one write. The pool gets
-// a whole table at once, when it is full or old: that is a write-back.
+// a whole table at once, when it is full or old: that is a write-back. While no flush comes, a
+// full table only spills its records to the disk, and one write-back covers many spills.
 // docs/journal.md has the invariants and the table of failures.
 //
 // # Format, version 1
@@ -26,6 +27,6 @@
 // # Concurrency
 //
 // One goroutine at a time calls Write, and one at a time Flush. Any goroutine may call the rest.
-// At most one write-back is under way, on a goroutine of its own. Drain waits for it.
+// At most one spill or write-back is under way, on a goroutine of its own. Drain waits for it.
 // Lock order: Journal.changing, Journal.mu.
 package journal

@@ -5,9 +5,9 @@ package journal
 func (j *Journal) Flush() (inUse bool, err error) {
 	j.mu.Lock()
 	frozen, active, err := j.frozen, j.active, j.err
-	inUse = frozen != nil || active.key != 0 || !active.empty()
+	inUse = frozen != nil || active.inUse()
 	j.mu.Unlock()
-	if err == nil && frozen != nil {
+	if err == nil && frozen != nil && !frozen.isSpill {
 		err = j.stabilize(frozen)
 	}
 	if err == nil {
@@ -22,7 +22,7 @@ func (j *Journal) stabilize(t *table) error {
 	j.mu.Lock()
 	active := t == j.active
 	switch {
-	case j.err != nil, !active && t != j.frozen, len(t.changed) == 0 && (active || t.key != 0):
+	case j.err != nil, !active && t != j.frozen, t.stable() && (active || t.key != 0):
 		defer j.mu.Unlock()
 		return j.err
 	case j.fits(t):
@@ -39,11 +39,11 @@ func (j *Journal) stabilize(t *table) error {
 	return j.await(t)
 }
 
-// fits reports whether the changes of t can be appended. More than a quarter of a table is
+// fits reports whether the changes of t can be appended. More than half of a table is
 // cheaper to write once, to the pool.
 func (j *Journal) fits(t *table) bool {
 	n := t.nextAppend()
-	return t.key != 0 && n <= j.cfg.Table/4+2*page && t.appended+n <= j.cfg.Ring/2
+	return t.key != 0 && t.spilled == 0 && n <= j.cfg.Table/2+2*page && t.appended+n <= j.cfg.Ring/2
 }
 
 func (j *Journal) appendAndUnlock(t *table) error {

@@ -8,14 +8,19 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// Pool is what is behind a Journal. An error of Append or WriteBack ends the Journal.
+// Pool is what is behind a Journal. An error of Append, Spill or WriteBack ends the Journal.
 type Pool interface {
 	// Load fills the records that have Data. It returns false unless all of them could be
 	// read, and the pool can take a write-back of all.
 	Load(records []Record) bool
 	// Append writes b to the ring from byte off on. It is stable when Append returns.
 	Append(b []byte, off int) error
-	// WriteBack changes the pool in one step. It is stable when WriteBack returns.
+	// Spill gives the pool records of the next write-back. From then on it reads and loads
+	// them, but a crash leaves nothing of them.
+	Spill(records []Record) error
+	// CanWait reports whether the pool can take more spills, and needs no write-back soon.
+	CanWait() bool
+	// WriteBack changes the pool in one step, with all that was spilled. It is stable when WriteBack returns.
 	WriteBack(w WriteBack) error
 }
 
@@ -31,6 +36,7 @@ type Config struct {
 	Record int // of the volume
 	Table  int // a multiple of Record; there are two tables
 	Ring   int // a multiple of 8192
+	Spill  int // the most that one write-back has, with its spills
 }
 
 // Journal has the writes that its pool lacks.
@@ -42,13 +48,14 @@ type Journal struct {
 
 	mu     sync.Mutex
 	active *table
-	frozen *table    // is being written back, or nil
-	spare  []byte    // memory for the next table
-	buffer []byte    // for appends
-	number uint64    // of the last append
-	pace   pace      // of write-backs
-	wrote  time.Time // when the last write came
-	err    error     // the first one of the pool; nothing changes after it
+	frozen *table               // is being spilled or written back, or nil
+	spare  []byte               // memory for the next table
+	buffer []byte               // for appends
+	number uint64               // of the last append
+	pace   pace                 // of frozen
+	took   [kinds]time.Duration // by the last frozen table of each kind
+	wrote  time.Time            // when the last write came
+	err    error                // the first one of the pool; nothing changes after it
 }
 
 // New returns an empty Journal. The pool names key 0.
@@ -111,11 +118,13 @@ func (j *Journal) reserve(ops []store.Op) (n int, load []Record, err error) {
 	return n, load, nil
 }
 
-// sizeWith is how many bytes the active table counts for after op. The indirect block above a
-// group is in memory during the write-back, and is written, too.
+// sizeWith is how many bytes the active table counts for after op.
 func (j *Journal) sizeWith(op *store.Op) int {
 	t := j.active
-	return (len(t.slots)+t.lacks(op))*j.cfg.Record + len(t.groups)*groupBytes
+	if len(t.regions) >= maxRegions {
+		return j.cfg.Table + 1
+	}
+	return (len(t.slots) + t.lacks(op)) * j.cfg.Record
 }
 
 // makeRoom waits until there may be room for op.
@@ -124,7 +133,7 @@ func (j *Journal) makeRoom(op *store.Op) {
 	size, frozen, pace := j.sizeWith(op), j.frozen, j.pace
 	j.mu.Unlock()
 	if size > j.cfg.Table {
-		j.freeze(j.active.key != 0)
+		j.vacate()
 	} else if frozen != nil {
 		timer := time.NewTimer(time.Until(pace.when(size, j.cfg.Table)))
 		defer timer.Stop()

@@ -23,7 +23,7 @@ const (
 )
 
 // These sizes are so small that runs reach every bound.
-var small = Config{Record: record, Table: 32 * record, Ring: 32 * page}
+var small = Config{Record: record, Table: 32 * record, Ring: 32 * page, Spill: 128 * record}
 
 // disk is what survives a crash.
 type disk struct {
@@ -42,20 +42,22 @@ func (d disk) clone() disk {
 type world struct {
 	t *testing.T
 
-	mu      sync.Mutex
-	rng     *rand.Rand
-	disk    disk
-	states  [][]byte    // by Seq, from before the write is begun
-	flushed history.Seq // must survive
-	failAt  int         // the change that fails; 0: none
-	changes int
-	appends int
+	mu              sync.Mutex
+	rng             *rand.Rand
+	disk            disk
+	spilled         map[uint64][]byte // by record; a crash loses them
+	states          [][]byte          // by Seq, from before the write is begun
+	flushed         history.Seq       // must survive
+	failAt          int               // the change that fails; 0: none
+	changes         int
+	appends, spills int
+	taken           int // bytes since the last write-back
 }
 
 var errDisk = errors.New("the disk has failed")
 
 func newWorld(t *testing.T, seed int64) *world {
-	return &world{t: t, rng: rand.New(rand.NewSource(seed)), states: [][]byte{make([]byte, size)},
+	return &world{t: t, rng: rand.New(rand.NewSource(seed)), states: [][]byte{make([]byte, size)}, spilled: map[uint64][]byte{},
 		disk: disk{content: make([]byte, size), ring: make([]byte, small.Ring)}}
 }
 
@@ -74,9 +76,40 @@ func (w *world) enter(slow int) (leave func()) {
 func (w *world) Load(records []Record) bool {
 	defer w.enter(5)()
 	for _, r := range records {
-		copy(r.Data, w.disk.content[r.Number*record:])
+		copy(r.Data, w.record(r.Number))
 	}
 	return w.rng.Intn(60) > 0
+}
+
+func (w *world) record(number uint64) []byte {
+	if data := w.spilled[number]; data != nil {
+		return data
+	}
+	return w.disk.content[number*record:][:record]
+}
+
+func (w *world) CanWait() bool {
+	defer w.enter(5)()
+	return w.rng.Intn(20) > 0
+}
+
+func (w *world) Spill(records []Record) error {
+	defer w.enter(500)()
+	w.spills++
+	return w.take(records)
+}
+
+func (w *world) take(records []Record) error {
+	if w.fails() {
+		return errDisk
+	}
+	for _, r := range records {
+		w.spilled[r.Number] = slices.Clone(r.Data)
+	}
+	if w.taken += len(records) * record; w.taken > small.Spill {
+		w.t.Errorf("one write-back gets %d bytes", w.taken)
+	}
+	return nil
 }
 
 func (w *world) fails() bool {
@@ -104,12 +137,13 @@ func (w *world) Append(b []byte, off int) error {
 
 func (w *world) WriteBack(b WriteBack) error {
 	defer w.enter(2000)()
-	if w.fails() {
-		return errDisk
+	if err := w.take(b.Records); err != nil {
+		return err
 	}
-	for _, r := range b.Records {
-		copy(w.disk.content[r.Number*record:], r.Data)
+	for number, data := range w.spilled {
+		copy(w.disk.content[number*record:], data)
 	}
+	w.spilled, w.taken = map[uint64][]byte{}, 0
 	w.disk.mark, w.disk.key = max(w.disk.mark, b.Mark.Seq), b.Key
 	if !bytes.Equal(w.disk.content, w.states[w.disk.mark]) {
 		w.t.Errorf("the pool is not the prefix up to its mark %d", w.disk.mark)
@@ -183,7 +217,9 @@ func (w *world) checkRead(j *Journal) {
 	rest := j.Read(got, 0)
 	defer w.enter(10)()
 	for _, e := range rest {
-		copy(got[e.Off:e.End()], w.disk.content[e.Off:])
+		for off := e.Off; off < e.End(); off += record {
+			copy(got[off:], w.record(off/record))
+		}
 	}
 	if !bytes.Equal(got, w.states[len(w.states)-1]) {
 		w.t.Errorf("a read after write %d has other content", len(w.states)-1)
@@ -231,11 +267,14 @@ func (w *world) run(every int) error {
 	return j.Drain()
 }
 
-// TestSimulation: writes, flushes and write-backs overtake each other, and power is lost at each
-// step. The seed decides the writes and faults; the scheduler decides the order.
+// TestSimulation: writes, flushes, spills and write-backs overtake each other, and power is lost
+// at each step. The seed decides the writes and faults; the scheduler decides the order.
 func TestSimulation(t *testing.T) {
-	appends := 0
-	for seed := range 40 {
+	appends, spills, seeds := 0, 0, 40
+	if testing.Short() {
+		seeds = 10
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, int64(seed))
 			if seed%4 == 0 {
@@ -247,10 +286,34 @@ func TestSimulation(t *testing.T) {
 				t.Errorf("change %d of %d fails, and the run ends with %v", w.failAt, w.changes, err)
 			}
 			w.crash(w.disk.clone())
-			appends += w.appends
+			appends, spills = appends+w.appends, spills+w.spills
 		})
 	}
-	if appends < 1000 {
-		t.Errorf("only %d appends: the runs miss the ring", appends)
+	if appends < 20*seeds || spills < seeds {
+		t.Errorf("only %d appends and %d spills: the runs miss one of them", appends, spills)
+	}
+}
+
+// choosy is a pool that can always wait, and loads only the first records of the volume.
+type choosy struct{ *world }
+
+func (choosy) CanWait() bool { return true }
+
+func (choosy) Load(records []Record) bool { return records[0].Number < uint64(small.Table/record) }
+
+// A table is spilled, and the write that needed the room is refused. So nothing is in memory,
+// and a flush still has work to do.
+func TestFlushAfterSpill(t *testing.T) {
+	w := newWorld(t, 0)
+	j, ops := New(choosy{w}, small), make([]store.Op, small.Table/record+1)
+	for i := range ops {
+		ops[i] = store.Op{Kind: store.Write, Seq: history.Seq(i + 1), Extent: block.Extent{Off: uint64(i) * record, Len: sector}, Data: make([]byte, sector)}
+		w.states = append(w.states, w.states[0])
+	}
+	n, err := j.Write(ops)
+	_, errFlush := j.Flush()
+	defer w.enter(1)()
+	if n != len(ops)-1 || w.spills != 1 || w.disk.mark != history.Seq(n) || err != nil || errFlush != nil {
+		t.Errorf("after %d writes, %d spills and a flush the pool has mark %d: %v, %v", n, w.spills, w.disk.mark, err, errFlush)
 	}
 }

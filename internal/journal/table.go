@@ -23,33 +23,50 @@ type slot struct {
 	from, to int  // the bytes that have changed since the last append
 }
 
-// table has the records that some consecutive writes have changed.
+// table has the records that some consecutive writes have changed, unless it has spilled them.
 type table struct {
-	key    Key
-	size   uint64 // of a record
-	memory []byte // nil before the first record
-	slots  []slot
-	index  map[uint64]int  // of slots, by Number
-	groups map[uint64]bool // the pool has checked them: see groupSize
-	mark   Mark
-	since  time.Time // of the first write; zero: there is none
+	key     Key
+	size    uint64 // of a record
+	memory  []byte // nil before the first record
+	slots   []slot
+	index   map[uint64]int  // of slots, by Number
+	groups  map[uint64]bool // true: the pool has checked it
+	regions map[uint64]bool
+	spilled int // bytes that only the pool has; the ring cannot continue it then
+	mark    Mark
+	since   time.Time // of the first write; zero: there is none
 
 	changed  []int // the slots that have changed since the last append
 	unstable int   // bytes of their entries and data
 	appended int   // bytes of its half of the ring that are in use
 
-	done chan struct{} // closed when its write-back has ended
+	isSpill bool          // it only carries records of the active table to the pool
+	done    chan struct{} // closed when its spill or write-back has ended
 }
 
-// So many records in a row have one indirect block, of so many bytes.
-const (
-	groupSize  = 64
-	groupBytes = 8 << 10
-)
+// An indirect block of the pool points to the records of a group. The one above it points to
+// the groups of a region.
+const fanOut = 64
 
 func newTable(key Key, size uint64) *table {
-	return &table{key: key, size: size, index: map[uint64]int{}, groups: map[uint64]bool{}, appended: page, done: make(chan struct{})}
+	return &table{key: key, size: size, index: map[uint64]int{}, groups: map[uint64]bool{}, regions: map[uint64]bool{},
+		appended: page, done: make(chan struct{})}
 }
+
+// spill moves the records of t to a table of their own.
+func (t *table) spill() *table {
+	s := &table{isSpill: true, size: t.size, memory: t.memory, slots: t.slots, index: t.index, done: make(chan struct{})}
+	t.spilled += len(t.slots) * int(t.size)
+	t.memory, t.slots, t.index = nil, make([]slot, 0, len(s.slots)), make(map[uint64]int, len(s.slots))
+	t.changed, t.unstable = t.changed[:0], 0
+	return s
+}
+
+// stable reports whether the ring has all changes of t.
+func (t *table) stable() bool { return len(t.changed) == 0 && t.spilled == 0 }
+
+// inUse reports whether the pool lacks writes of t, or will name its key.
+func (t *table) inUse() bool { return t.key != 0 || !t.empty() }
 
 func (t *table) empty() bool { return t.since.IsZero() }
 
@@ -91,10 +108,10 @@ func (t *table) reserve(op *store.Op, before *table, load []Record) []Record {
 		partial := r*t.size < op.Extent.Off || (r+1)*t.size > op.Extent.End()
 		if partial && copy(data, before.find(r)) == 0 {
 			load = append(load, Record{Number: r, Data: data})
-		} else if !t.groups[r/groupSize] {
+		} else if !t.groups[r/fanOut] {
 			load = append(load, Record{Number: r})
 		}
-		t.groups[r/groupSize] = true
+		t.groups[r/fanOut], t.regions[r/fanOut/fanOut] = true, true
 	}
 	return load
 }
@@ -105,7 +122,9 @@ func (t *table) cancel() {
 		delete(t.index, t.slots[n].Number)
 		t.slots = t.slots[:n]
 	}
-	clear(t.groups)
+	for g := range t.groups {
+		t.groups[g] = false
+	}
 }
 
 // write performs op, whose records have slots.

@@ -14,7 +14,7 @@ const MaxAge = 5 * time.Second
 func (j *Journal) Drain() error {
 	j.changing.Lock()
 	defer j.changing.Unlock()
-	if t := j.active; t.key != 0 || !t.empty() {
+	if j.active.inUse() {
 		j.freeze(false)
 	}
 	return j.awaitFrozen()
@@ -26,15 +26,44 @@ func (j *Journal) Tick(now time.Time) {
 		return
 	}
 	defer j.changing.Unlock()
+	urgent := j.active.spilled > 0 && !j.pool.CanWait()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch t := j.active; {
 	case j.frozen != nil || j.err != nil:
-	case now.Sub(j.wrote) >= MaxAge && (t.key != 0 || !t.empty()):
+	case now.Sub(j.wrote) >= MaxAge && t.inUse():
 		j.freezeLocked(false)
-	case !t.empty() && now.Sub(t.since) >= MaxAge:
+	case urgent, !t.empty() && now.Sub(t.since) >= MaxAge:
 		j.freezeLocked(t.key != 0)
 	}
+}
+
+// A write-back takes longer with each group, and has an indirect block in memory for each region.
+const (
+	maxGroups  = 2560 // spills end here; the pool caches so many
+	maxRegions = 512  // a table is full here
+)
+
+// vacate makes room in the active table, which is full. changing is held.
+func (j *Journal) vacate() {
+	if j.awaitFrozen() != nil {
+		return
+	}
+	canWait := j.pool.CanWait()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if t := j.active; canWait && j.maySpill(t) {
+		j.begin(t.spill(), j.pool.Spill)
+	} else {
+		j.freezeLocked(t.key != 0)
+	}
+}
+
+// maySpill reports whether t can do with a spill in place of its write-back. The next flush
+// then has to wait for the write-back, so a table that has seen a flush is not spilled.
+func (j *Journal) maySpill(t *table) bool {
+	return t.appended == page && len(t.slots) > 0 && t.spilled+2*j.cfg.Table <= j.cfg.Spill &&
+		len(t.groups) < maxGroups && len(t.regions) < maxRegions && time.Since(t.since) < MaxAge
 }
 
 // freeze begins the write-back of the active table, after the one before it has ended, unless
@@ -55,30 +84,36 @@ func (j *Journal) freezeLocked(ring bool) {
 		// rand's generator is ChaCha8, with a seed from the kernel.
 		next = cmp.Or(t.key, Key(rand.Uint64()>>2)) + 1 //nolint:gosec // see above
 	}
-	j.frozen, j.active = t, newTable(next, t.size)
-	j.pace.began = time.Now()
-	go j.writeBack(t, WriteBack{t.records(), t.mark, next}) // ends with the pool's calls; await waits
+	j.active = newTable(next, t.size)
+	j.begin(t, func(records []Record) error { return j.writeBack(WriteBack{records, t.mark, next}) })
 }
 
-func (j *Journal) writeBack(t *table, w WriteBack) {
-	defer close(t.done)
-	var err error
+func (j *Journal) writeBack(w WriteBack) error {
 	if w.Key != 0 {
-		err = j.pool.Append(head{key: w.Key, size: headSize}.seal(Aligned(page)), w.Key.half(j.cfg.Ring))
+		if err := j.pool.Append(head{key: w.Key, size: headSize}.seal(Aligned(page)), w.Key.half(j.cfg.Ring)); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = j.pool.WriteBack(w)
-	}
-	if err != nil {
-		j.fail(err) // t stays, for reads
-		return
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.pace.took = time.Since(j.pace.began)
-	if j.frozen = nil; t.memory != nil {
-		j.spare = t.memory
-	}
+	return j.pool.WriteBack(w)
+}
+
+// begin has write give the records of t to the pool. mu is held.
+func (j *Journal) begin(t *table, write func([]Record) error) {
+	records := t.records()
+	j.frozen, j.pace = t, pace{time.Now(), j.took[t.kind()]}
+	go func() { // ends with the pool's calls; await waits
+		defer close(t.done)
+		if err := write(records); err != nil {
+			j.fail(err) // t stays, for reads
+			return
+		}
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.took[t.kind()] = time.Since(j.pace.began)
+		if j.frozen = nil; t.memory != nil {
+			j.spare = t.memory
+		}
+	}()
 }
 
 func (j *Journal) fail(err error) {
@@ -96,21 +131,40 @@ func (j *Journal) await(t *table) error {
 	return j.Err()
 }
 
+// awaitFrozen waits for what is under way, also when the Journal has ended.
 func (j *Journal) awaitFrozen() error {
 	j.mu.Lock()
-	t, err := j.frozen, j.err
+	t := j.frozen
 	j.mu.Unlock()
-	if t == nil {
-		return err
+	if t != nil {
+		<-t.done
 	}
-	return j.await(t)
+	return j.Err()
 }
 
-// pace spreads the room of the active table over the time that a write-back is expected to take.
+// pace spreads the room of the active table over the time that the frozen one is expected to take.
 // Then many writes wait a little. Without it, a few would wait for a whole write-back.
 type pace struct {
-	began time.Time     // of the write-back that is under way
-	took  time.Duration // by the one before it
+	began time.Time     // of the frozen table
+	took  time.Duration // by the last one of its kind
+}
+
+// The kinds of frozen tables. Each takes a time of its own.
+const (
+	aSpill = iota
+	aWriteBack
+	aLongWriteBack // after spills
+	kinds
+)
+
+func (t *table) kind() int {
+	switch {
+	case t.isSpill:
+		return aSpill
+	case t.spilled > 0:
+		return aLongWriteBack
+	}
+	return aWriteBack
 }
 
 // headStart is the part of a table that is free at once.

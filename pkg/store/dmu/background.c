@@ -32,6 +32,9 @@ perform(background_t *b)
 		return (cask_apply(b->vol, b->words, c->n, &b->away.done, 1));
 	case CASK_CALL_LOAD:
 		return (cask_load(b->vol, b->words, c->n));
+	case CASK_CALL_SPILL:
+		return (spill_records(b->vol, (const record_t *)b->words,
+		    c->n));
 	case CASK_CALL_WRITE_BACK:
 		return (write_back_table(b->vol, b->words, c));
 	case CASK_CALL_REDO:

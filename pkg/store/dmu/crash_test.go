@@ -35,11 +35,13 @@ type load struct {
 	unmaps  int // it keeps one of so many unmaps
 	special int // one of so many operations is about a snapshot, and one is a resize
 	flushes int // of 150 batches
+	table   int // bytes; 0: the default
 }
 
 var loads = map[string]load{
-	"mixed":   {160 << 20, 1, 150, 15},  // some unmaps take more than one transaction
-	"commits": {24 << 20, 100, 600, 90}, // nearly all is in the journal
+	"mixed":   {160 << 20, 1, 150, 15, 0},         // some unmaps take more than one transaction
+	"commits": {24 << 20, 100, 600, 90, 0},        // nearly all is in the journal
+	"spills":  {24 << 20, 100, 600, 6, 640 << 10}, // most tables are full before a flush comes
 }
 
 // generator returns the operations after from.
@@ -79,6 +81,9 @@ func victim(arg string) {
 	}
 	if path := os.Getenv(undoEnv); path != "" {
 		keepUndoLog(path)
+	}
+	if l.table > 0 {
+		dmu.SetTableSize(l.table)
 	}
 	engines := []dmu.IO{dmu.IOAuto, dmu.IOAIO, dmu.IOThreads}
 	s, err := dmu.Open(dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%3]})

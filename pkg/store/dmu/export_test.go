@@ -125,3 +125,21 @@ const RingBytes = ringBytes
 
 // Journaled reports whether the store has a journal.
 func (s *Store) Journaled() bool { return s.journaled }
+
+// SetTableSize is for stores that are opened later. It returns the size before.
+func SetTableSize(bytes int) (before int) {
+	before, tableSize = tableSize, bytes
+	return before
+}
+
+// Spilled is how many bytes of records wait for a write-back on the disk.
+func (s *Store) Spilled() int { return int(s.words()[4]) * int(s.info.BlockSize) }
+
+// Sync waits for ZFS's open TXG.
+func (s *Store) Sync() error { return s.failedCall("sync", s.sync()) }
+
+// Tick does for the journal what the watcher would do at now.
+func (s *Store) Tick(now time.Time) { s.journal.Tick(now) }
+
+// GiveBack drops the caches, and leaves the journal as it is.
+func (s *Store) GiveBack() { s.giveBack() }

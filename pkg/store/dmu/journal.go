@@ -16,6 +16,9 @@ import (
 
 const ringBytes = C.CASK_RING_BYTES
 
+// tableSize is that of the journal, which has two. Only tests change it.
+var tableSize = 4 << 20
+
 // bypassFor is how long writes go through the DMU and its log after an operation that the
 // journal does not take. Unmaps come in crowds, and each change of the way costs two TXGs. Only
 // tests change it.
@@ -96,10 +99,21 @@ func (b behind) Append(p []byte, off int) error {
 	}))
 }
 
+// CanWait implements journal.Pool.
+func (b behind) CanWait() bool { return C.cask_can_wait(b.s.vol) != 0 }
+
+// Spill implements journal.Pool.
+func (b behind) Spill(records []journal.Record) error {
+	return b.write(C.cask_call{kind: C.CASK_CALL_SPILL}, records)
+}
+
 // WriteBack implements journal.Pool.
 func (b behind) WriteBack(w journal.WriteBack) error {
+	return b.write(C.cask_call{kind: C.CASK_CALL_WRITE_BACK, seq: C.uint64_t(w.Mark.Seq), tainted: C._Bool(w.Mark.Tainted), key: C.uint64_t(w.Key)}, w.Records)
+}
+
+func (b behind) write(call C.cask_call, records []journal.Record) error {
 	pins := new(runtime.Pinner)
-	call := C.cask_call{kind: C.CASK_CALL_WRITE_BACK, n: C.uint64_t(len(w.Records)),
-		seq: C.uint64_t(w.Mark.Seq), tainted: C._Bool(w.Mark.Tainted), key: C.uint64_t(w.Key)}
-	return b.s.failedCall("write the journal's records to", b.s.away(call, encodeRecords(w.Records, pins), pins).code)
+	call.n = C.uint64_t(len(records))
+	return b.s.failedCall("write the journal's records to", b.s.away(call, encodeRecords(records, pins), pins).code)
 }

@@ -5,9 +5,11 @@ package dmu_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -216,6 +218,29 @@ func TestWriteBackIsLikeZFS(t *testing.T) {
 	}
 }
 
+// It also makes the same tree: stock ZFS needs its counts of records, and the births of holes.
+func TestWriteBackMakesTreeOfZFS(t *testing.T) {
+	pointer := regexp.MustCompile(`(?m)^ *(\w+ +L[01]) +(?:.* (F=\d+)|0:0:0 .* B=[1-9])`)
+	var trees []string
+	for _, noJournal := range logs {
+		o := extent(t, storetest.Size)
+		o.NoJournal = noJournal
+		s := create(t, o)
+		mustApply(t, s, writeOp(1, 0, random(40<<10)), writeOp(2, 3*mib, random(8192)))
+		must(t, s.Uncache())
+		mustApply(t, s, writeOp(3, 8192, make([]byte, 8192)), writeOp(4, 3*mib, make([]byte, 8192)), writeOp(5, 2*mib, make([]byte, 8192)))
+		must(t, s.Close())
+		tree := ""
+		for _, m := range pointer.FindAllSubmatch(zdb(t, o, "-ddddd", o.Pool+"/vol", "1"), -1) {
+			tree += fmt.Sprintf("%s %s\n", m[1], m[2])
+		}
+		trees = append(trees, tree)
+	}
+	if !strings.Contains(trees[0], "F=4") || trees[0] != trees[1] {
+		t.Errorf("the trees are\n%s\nand\n%s", trees[0], trees[1])
+	}
+}
+
 // The last records are unmapped, written by a write-back, and unmapped again.
 func TestUnmapAfterWriteBack(t *testing.T) {
 	s := create(t, extent(t, storetest.Size))
@@ -272,7 +297,7 @@ func TestJournalIsAdded(t *testing.T) {
 // The disk fails in an append, or in a write-back. Nothing more is answered, and the pool still
 // names its journal.
 func TestJournalDiskFails(t *testing.T) {
-	for name, size := range map[string]int{"append": 8192, "write-back": 4 * mib} {
+	for name, size := range map[string]int{"append": 8192, "write-back": 3 * mib} {
 		t.Run(name, func(t *testing.T) {
 			alone(t)
 			o := extent(t, storetest.Size)
@@ -295,5 +320,27 @@ func TestJournalDiskFails(t *testing.T) {
 				ends()
 			}
 		})
+	}
+}
+
+// Writes all over a large volume: each one needs indirect blocks of its own, on every level.
+func TestWriteBackOfSparseVolume(t *testing.T) {
+	o := extent(t, 512*mib)
+	o.Size = 1 << 40
+	s, data := create(t, o), random(4096)
+	at := func(i history.Seq) uint64 { return uint64(i) * 769 * mib }
+	for i := range history.Seq(1200) {
+		mustApply(t, s, writeOp(i+1, at(i%700), data))
+	}
+	must(t, s.Uncache())
+	got := make([]byte, len(data))
+	for i := range history.Seq(700) {
+		if must(t, s.ReadAt(got, at(i))); !bytes.Equal(got, data) {
+			t.Fatalf("write %d is not there", i)
+		}
+	}
+	must(t, s.Close())
+	if out := zdb(t, o, "-bcc", o.Pool); !bytes.Contains(out, []byte("No leaks")) {
+		t.Errorf("zdb -bcc: %s", out)
 	}
 }

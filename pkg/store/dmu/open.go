@@ -227,7 +227,7 @@ func openVolume(o Options, c cStrings, lock medium) (*Store, error) {
 	var vol *C.cask_vol
 	e := unlessSuspended(func() C.int {
 		var v *C.cask_vol
-		e := C.cask_open(c.pool, c.path, &v)
+		e := C.cask_open(c.pool, c.path, C.cask_cache{parents: C.uint64_t(o.parents()), records: o.arc() > minCache}, &v)
 		if e != 0 {
 			C.cask_export(c.pool)
 		}

@@ -23,8 +23,8 @@ const (
 	defaultHostID    = 0xca5c           // any but 0, which is none
 	minBlockSize     = 4 << 10          // a sector of the pool
 	maxBlockSize     = 128 << 10        // larger ones need a feature of the pool
-	tableSize        = 8 << 20          // of the journal, which has two; with half, large writes are a sixth slower
-	minCache         = 16 << 20         // the indirect blocks of about 1.5 GiB
+	minParents       = 10 << 20         // the indirect blocks of 1.25 GiB
+	minCache         = 16 << 20         // of ZFS: for reading ahead, and the upper indirect blocks
 )
 
 // Options say where a store is and how it is made.
@@ -151,7 +151,15 @@ func (o Options) arc() uint64 {
 	if o.NoJournal {
 		return o.Memory / 3
 	}
-	return min(o.Memory/3, minCache+max(o.Memory, DefaultMemory)-DefaultMemory)
+	return minCache + o.moreCache()/2
 }
 
 func (o Options) dirty() uint64 { return o.Memory / 8 }
+
+// parents is how many indirect blocks the store's own cache has. Each takes 4 KiB, and has the
+// pointers to 64 records.
+func (o Options) parents() uint64 { return (minParents + o.moreCache()/2) / 4096 }
+
+func (o Options) moreCache() uint64 {
+	return min(o.Memory/3, max(o.Memory, DefaultMemory)-DefaultMemory)
+}

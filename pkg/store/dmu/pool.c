@@ -6,14 +6,6 @@
 #include <sys/stat.h>
 #include <sys/vdev_impl.h>
 
-/*
- * Indirect blocks of 8 KiB, which compress to one sector of 4 KiB. Each write
- * at a random place makes ZFS compress and write one again. Larger ones also
- * fill a TXG after few writes, because they count as dirty data. Blocks as
- * small as these need free_step.
- */
-#define	INDIRECT_SHIFT	13
-
 typedef struct {
 	uint64_t size;
 	uint64_t block_size;

@@ -7,9 +7,9 @@
  * reads at once, and waits for none. It uses the pointer of a block to ask the
  * ARC, and copies the data when it arrives. The last block of a read ends it.
  * Blocks that need more are left to cask_read: those that are written now or
- * were written just now, and those that cannot be read. If the indirect block
- * has no dbuf, a read of one block gets that from the ARC, too. Other such
- * reads are left to cask_read, but are read ahead.
+ * were written just now, and those that cannot be read. If the parent has no
+ * dbuf, a read of one block is taken to be at random, and goes past ZFS
+ * (fetch.c). Other such reads are left to cask_read, but are read ahead.
  *
  * Do not look for a block without the range lock of whole blocks. It keeps
  * writes and unmaps out: a pointer without a dbuf below it, and not about to be
@@ -18,8 +18,44 @@
  * cask_read has to do it.
  */
 #include "volume.h"
+#include <sys/abd.h>
 
 #define	READ_STEP	(1ULL << 20)	/* so long, writes wait for one read */
+
+static int
+read_spilled(cask_vol *v, const blkptr_t *bp, uint64_t off, uint64_t len,
+    char *to)
+{
+	uint64_t size = v->block_size;
+	zbookmark_phys_t zb;
+
+	if (BP_IS_HOLE(bp)) {
+		memset(to, 0, len);
+		return (0);
+	}
+	abd_t *abd = abd_alloc_linear(size, B_FALSE);
+	SET_BOOKMARK(&zb, dmu_objset_id(v->os), DATA_OBJ, 0, off / size);
+	int e = zio_wait(zio_read(NULL, v->spa, bp, abd, size, NULL, NULL,
+	    ZIO_PRIORITY_SYNC_READ, ZIO_FLAG_CANFAIL, &zb));
+	if (e == 0)
+		abd_copy_to_buf_off(to, abd, off % size, len);
+	abd_free(abd);
+	return (e);
+}
+
+/* Read the start of a range: one spilled record, or all before the next. */
+static int
+read_some(cask_vol *v, uint64_t off, uint64_t *len, char *to)
+{
+	uint64_t size = v->block_size, end = off + *len, at = off;
+	blkptr_t bp;
+
+	while (at < end && !spilled_find(&v->spilled, at / size, &bp))
+		at = P2ALIGN(at, size) + size;
+	*len = MIN(at > off ? at : P2ALIGN(off, size) + size, end) - off;
+	return (at > off ? read_blocks(v->dn, off, *len, to) :
+	    read_spilled(v, &bp, off, *len, to));
+}
 
 int
 cask_read(cask_vol *v, uint64_t off, uint64_t len, void *buf)
@@ -31,7 +67,7 @@ cask_read(cask_vol *v, uint64_t off, uint64_t len, void *buf)
 		uint64_t n = MIN(len, READ_STEP - off % READ_STEP);
 		zfs_locked_range_t *lr = zfs_rangelock_enter(&v->ranges, off, n,
 		    RL_READER);
-		e = read_blocks(v->dn, off, n, p);
+		e = read_some(v, off, &n, p);
 		zfs_rangelock_exit(lr);
 		off += n;
 		p += n;
@@ -52,16 +88,13 @@ _Static_assert(sizeof (request_t) == CASK_READ_WORDS * sizeof (uint64_t),
 
 /* The part of a read that lies in one block. */
 typedef struct {
+	fetch_t fetch;
 	struct read *read;
-	char *to;
-	uint64_t from, len;
-	uint64_t block;
 } part_t;
 
 typedef struct read {
 	away_t away;		/* answer: 0, or EAGAIN for cask_read; atomic */
 	uint64_t left;		/* parts, and one for start_locked; atomic */
-	dnode_t *dn;
 	uint64_t n;		/* of parts */
 	part_t parts[];
 } read_t;
@@ -97,7 +130,7 @@ arrived(zio_t *zio, const zbookmark_phys_t *zb, const blkptr_t *bp,
 		leave(p);
 		return;
 	}
-	memcpy(p->to, (char *)buf->b_data + p->from, p->len);
+	memcpy(p->fetch.to, (char *)buf->b_data + p->fetch.from, p->fetch.len);
 	arc_buf_destroy(buf, arg);
 	part_done(p);
 }
@@ -120,88 +153,82 @@ has_dbuf(dnode_t *dn, uint64_t block)
 	return (db != NULL);
 }
 
-static int
-level_shift(dnode_t *dn)
-{
-	return (dn->dn_indblkshift - SPA_BLKPTRSHIFT);
-}
-
 /*
- * The pointer to the block of that level above a record, if the indirect block
- * with it has a dbuf.
+ * The pointer to block id of that level, if the indirect block with it has a
+ * dbuf.
  */
 static int
-pointer(dnode_t *dn, int level, uint64_t block, blkptr_t *bp)
+pointer(dnode_t *dn, int level, uint64_t id, blkptr_t *bp)
 {
-	int shift = level_shift(dn);
 	dmu_buf_impl_t *db;
 
-	block >>= level * shift;
 	if (dn->dn_phys->dn_nlevels < level + 2 || dbuf_hold_impl(dn, level + 1,
-	    block >> shift, FALSE, TRUE, FTAG, &db) != 0)
+	    id / CHILDREN, FALSE, TRUE, FTAG, &db) != 0)
 		return (0);
-	rw_enter(&db->db_rwlock, RW_READER);
-	*bp = ((blkptr_t *)db->db.db_data)[P2PHASE(block, 1ULL << shift)];
-	rw_exit(&db->db_rwlock);
+	*bp = indirect_child(db, id);
 	dbuf_rele(db, FTAG);
 	return (1);
 }
 
-/* Read the block of that level above p's record. */
 static void
-follow(part_t *p, int level, const blkptr_t *bp, arc_read_done_func_t *then)
+fetched(fetch_t *f, int error)
 {
-	dnode_t *dn = p->read->dn;
+	(error == 0 ? part_done : leave)((part_t *)f);
+}
+
+/* Read the record of f->bp through the ARC. */
+static void
+follow(fetch_t *f)
+{
 	arc_flags_t flags = ARC_FLAG_NOWAIT;
 	zbookmark_phys_t zb;
 
-	if (BP_IS_HOLE(bp)) {
-		memset(p->to, 0, p->len);
-		part_done(p);
+	if (BP_IS_HOLE(&f->bp)) {
+		fetch_record(f, fetched);
 		return;
 	}
 	/* speculative: ZFS does not count a wrong checksum as damage */
-	SET_BOOKMARK(&zb, dmu_objset_id(dn->dn_objset), dn->dn_object, level,
-	    p->block >> (level * level_shift(dn)));
-	(void) arc_read(NULL, dn->dn_objset->os_spa, bp, then, p,
+	SET_BOOKMARK(&zb, dmu_objset_id(f->vol->os), DATA_OBJ, 0, f->blkid);
+	(void) arc_read(NULL, f->vol->spa, &f->bp, arrived, f,
 	    ZIO_PRIORITY_SYNC_READ, ZIO_FLAG_CANFAIL | ZIO_FLAG_SPECULATIVE,
 	    &flags, &zb);
 }
 
+/* A small cache would lose a record before it is read at random again. */
 static void
-parent_arrived(zio_t *zio, const zbookmark_phys_t *zb, const blkptr_t *unused,
-    arc_buf_t *buf, void *arg)
+found(fetch_t *f, int error)
 {
-	part_t *p = arg;
-
-	(void) zio, (void) zb, (void) unused;
-	if (buf == NULL) {
-		leave(p);
-		return;
-	}
-	blkptr_t bp = ((blkptr_t *)buf->b_data)[P2PHASE(p->block,
-	    1ULL << level_shift(p->read->dn))];
-	arc_buf_destroy(buf, arg);
-	follow(p, 0, &bp, arrived);
+	if (error != 0)
+		leave((part_t *)f);
+	else if (f->vol->caches_records ||
+	    !can_fetch(&f->bp, f->vol->block_size))
+		follow(f);
+	else
+		fetch_record(f, fetched);
 }
 
 /* An indirect block without a dbuf is not dirty: its pointer is the newest. */
 static void
-read_part(dnode_t *dn, part_t *p, int stay)
+read_part(part_t *p, int stay)
 {
-	blkptr_t bp;
+	fetch_t *f = &p->fetch;
+	dnode_t *dn = f->vol->dn;
 
-	if (has_dbuf(dn, p->block) || p->block > dn->dn_phys->dn_maxblkid ||
-	    dnode_block_freed(dn, p->block)) {
+	if (spilled_find(&f->vol->spilled, f->blkid, &f->bp)) {
+		found(f, 0);
+	} else if (has_dbuf(dn, f->blkid) ||
+	    f->blkid > dn->dn_phys->dn_maxblkid ||
+	    dnode_block_freed(dn, f->blkid)) {
 		leave(p);
-	} else if (pointer(dn, 0, p->block, &bp)) {
-		follow(p, 0, &bp, arrived);
-	} else if (p->read->n == 1 && pointer(dn, 1, p->block, &bp)) {
-		follow(p, 1, &bp, parent_arrived);
+	} else if (pointer(dn, 0, f->blkid, &f->bp)) {
+		follow(f);
+	} else if (p->read->n == 1 &&
+	    pointer(dn, 1, f->blkid / CHILDREN, &f->bp)) {
+		fetch_pointer(f, found);
 	} else if (stay) {
 		leave(p);
 	} else {
-		(void) dbuf_prefetch_impl(dn, 0, p->block,
+		(void) dbuf_prefetch_impl(dn, 0, f->blkid,
 		    ZIO_PRIORITY_SYNC_READ, 0, read_ahead, p);
 	}
 }
@@ -216,11 +243,11 @@ new_read(dnode_t *dn, const request_t *q, uint64_t n)
 	char *to = q->to;
 
 	VERIFY3P(r, !=, NULL);
-	*r = (read_t){ .away.ended.number = q->number, .left = n + 1,
-	    .dn = dn, .n = n };
+	*r = (read_t){ .away.ended.number = q->number, .left = n + 1, .n = n };
 	for (uint64_t i = 0; i < n; i++, from = 0) {
 		uint64_t len = MIN(size - from, left);
-		r->parts[i] = (part_t){ r, to, from, len, q->off / size + i };
+		r->parts[i] = (part_t){ { q->vol, q->off / size + i, to, from,
+		    len }, r };
 		to += len;
 		left -= len;
 	}
@@ -236,7 +263,7 @@ start_locked(dnode_t *dn, const request_t *q, uint64_t first, uint64_t n,
 	uint64_t answer = CASK_AWAY;
 
 	for (uint64_t i = 0; i < n; i++)
-		read_part(dn, &r->parts[i], stay);
+		read_part(&r->parts[i], stay);
 	if (__atomic_load_n(&r->away.answer, __ATOMIC_RELAXED) == 0)
 		dmu_zfetch(&dn->dn_zfetch, first, n, B_TRUE, B_TRUE, B_TRUE);
 	if (is_last(r)) {

@@ -24,8 +24,8 @@ const (
 	versionSize   = 128 * mib
 )
 
-// versioned is a volume in which each sector repeats the number of the operation that wrote it
-// last. An unmapped sector has zeroes.
+// versioned is a volume in which each sector begins with the number of the operation that wrote it
+// last. The rest follows from that: it repeats it, or is noise. An unmapped sector has zeroes.
 type versioned struct {
 	s            *dmu.Store
 	begun, ended [versionSize / versionSector]atomic.Uint64 // the last operation
@@ -52,9 +52,19 @@ func (v *versioned) change(rng *rand.Rand) error {
 func (v *versioned) op(kind store.Kind, at, sectors uint64) store.Op {
 	op := store.Op{Kind: kind, Seq: v.seq, Extent: block.Extent{Off: at * versionSector, Len: sectors * versionSector}}
 	if kind == store.Write {
-		op.Data = bytes.Repeat(binary.LittleEndian.AppendUint64(nil, uint64(v.seq)), int(op.Extent.Len/8))
+		op.Data = bytes.Repeat(v.sector(uint64(v.seq)), int(sectors))
 	}
 	return op
+}
+
+func (v *versioned) sector(seq uint64) []byte {
+	b := make([]byte, 0, versionSector)
+	for word := seq; len(b) < versionSector; {
+		if b = binary.LittleEndian.AppendUint64(b, word); seq%3 == 0 {
+			word = word*6364136223846793005 + seq
+		}
+	}
+	return b
 }
 
 func (v *versioned) apply(ops []store.Op) error {
@@ -98,7 +108,7 @@ func (v *versioned) readAt(at, sectors int) error {
 	for i, low := range oldest {
 		sector := p[i*versionSector:][:versionSector]
 		got := binary.LittleEndian.Uint64(sector)
-		if !bytes.Equal(sector[8:], sector[:versionSector-8]) {
+		if !bytes.Equal(sector, v.sector(got)) {
 			return fmt.Errorf("sector %d is torn", at+i)
 		}
 		high, unmapped := v.begun[at+i].Load(), v.unmapped[at+i].Load()

@@ -20,6 +20,20 @@ typedef struct {
 	transfer_t *of;
 } direct_io_t;
 
+static direct_io_t *
+describe(direct_io_t *d, const extent_t *x, io_t kind, piece_t piece)
+{
+	d->io = kind;
+	d->iov = (struct iovec){ piece.data, piece.len };
+	d->io.fd = x->fd;
+	d->io.vhost = x->vhost;
+	d->io.off = VDEV_LABEL_START_SIZE + piece.off;
+	d->io.len = piece.len;
+	d->io.iov = &d->iov;
+	d->io.parts = 1;
+	return (d);
+}
+
 static void
 piece_done(io_t *io, int error)
 {
@@ -44,7 +58,7 @@ start_piece(direct_io_t *d, int alone)
 	if (e == 0)
 		e = fault_sector(&d->io);
 	if (e != 0)
-		piece_done(&d->io, e);
+		d->io.done(&d->io, e);
 	else if (alone)
 		io_here(&d->io);
 	else
@@ -60,18 +74,11 @@ transfer_pieces(const extent_t *x, io_t kind, const pieces_t *p)
 	direct_io_t *all = calloc(p->n + 1, sizeof (*all));
 
 	VERIFY3P(all, !=, NULL);
+	kind.done = piece_done;
 	io_gather();
 	for (int i = 0; i < p->n; i++) {
-		direct_io_t *d = &all[i];
-		*d = (direct_io_t){ kind, { p->of[i].data, p->of[i].len }, &t };
-		d->io.fd = x->fd;
-		d->io.vhost = x->vhost;
-		d->io.off = VDEV_LABEL_START_SIZE + p->of[i].off;
-		d->io.len = p->of[i].len;
-		d->io.iov = &d->iov;
-		d->io.parts = 1;
-		d->io.done = piece_done;
-		start_piece(d, p->n == 1);
+		all[i].of = &t;
+		start_piece(describe(&all[i], x, kind, p->of[i]), p->n == 1);
 	}
 	io_release();
 	(void) pthread_mutex_lock(&t.lock);
@@ -119,6 +126,60 @@ direct_read(spa_t *spa, const pieces_t *p)
 
 	leave_extent(spa);
 	return (e);
+}
+
+typedef struct {
+	direct_io_t direct;
+	spa_t *spa;
+	int here;		/* the caller's thread does all of it */
+	int error;
+	taskq_ent_t task;
+	void (*then)(void *, int);
+	void *arg;
+} started_t;
+
+static void
+read_ended(void *arg)
+{
+	started_t s = *(started_t *)arg;
+
+	free(arg);
+	leave_extent(s.spa);
+	s.then(s.arg, s.error);
+}
+
+/* What follows may block. So it runs where ZFS ends its own reads. */
+static void
+read_done(io_t *io, int error)
+{
+	started_t *s = (started_t *)io;
+
+	s->error = error != 0 ? error : fault_call(io);
+	if (s->here) {
+		read_ended(s);
+		return;
+	}
+	taskq_init_ent(&s->task);
+	spa_taskq_dispatch_ent(s->spa, ZIO_TYPE_READ, ZIO_TASKQ_INTERRUPT,
+	    read_ended, s, 0, &s->task);
+}
+
+void
+direct_read_start(spa_t *spa, piece_t piece, void (*then)(void *, int),
+    void *arg)
+{
+	const extent_t *x = enter_extent(spa);
+	started_t *s = malloc(sizeof (*s));
+
+	VERIFY3P(s, !=, NULL);
+	*s = (started_t){ .spa = spa, .here = io_stays(), .error = ENXIO,
+	    .then = then, .arg = arg };
+	if (x == NULL) {
+		read_ended(s);
+		return;
+	}
+	start_piece(describe(&s->direct, x,
+	    (io_t){ .kind = IO_READ, .done = read_done }, piece), s->here);
 }
 
 /* One write to a file can be stable by itself. With FUA it needs no flush. */

@@ -81,6 +81,8 @@ cask_io_error(const char *path)
 	path_t *p = path_of(path);
 	int e = first_error(p, IO_WRITE);
 
+	if (e == 0)
+		e = first_error(p, IO_FLUSH);
 	return (e != 0 ? e : first_error(p, IO_READ));
 }
 

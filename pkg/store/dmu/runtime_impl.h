@@ -214,6 +214,9 @@ int fault_trims(void);
 void undo_begin(io_t *io);
 void undo_end(const io_t *io, int error);
 
+/* runtime_vdev.c: is this thread between io_stay and io_leave? */
+int io_stays(void);
+
 /* runtime_kernel.c: the bound of the ARC; set before ZFS starts */
 extern uint64_t cache_bytes;
 

@@ -214,6 +214,12 @@ io_leave(void)
 	staying--;
 }
 
+int
+io_stays(void)
+{
+	return (staying > 0);
+}
+
 /* Has this thread nothing else to do until zio is done? */
 static int
 waits_for(const zio_t *zio)

@@ -88,7 +88,7 @@ int cask_zero(const char *path, uint64_t off, size_t len);
 
 /*
  * Returns the errno of the first write of the extent that failed since it was
- * opened, or else of the first read. Bad sectors do not count.
+ * opened, or else of the first flush or read. Bad sectors do not count.
  */
 int cask_io_error(const char *path);
 
@@ -104,11 +104,18 @@ int cask_export(const char *pool);
 
 /* ---- the volume ---- */
 
-int cask_open(const char *pool, const char *path, cask_vol **out);
+typedef struct {
+	uint64_t parents;	/* indirect blocks in the volume's own cache */
+	_Bool records;		/* ZFS caches those that are read at random */
+} cask_cache;
+
+int cask_open(const char *pool, const char *path, cask_cache cache,
+    cask_vol **out);
 /* v is gone afterwards, unless the answer is CASK_SUSPENDED. May block. */
 int cask_close(cask_vol *v);
 
-#define	CASK_INFO_WORDS	4	/* size, block size, mark, synced TXG */
+/* size, block size, mark, synced TXG, spilled records */
+#define	CASK_INFO_WORDS	5
 void cask_info(cask_vol *v, uint64_t *words);
 /* Bytes that are allocated in the pool, and that the volume can still take. */
 void cask_space(cask_vol *v, uint64_t *used, uint64_t *room);
@@ -202,12 +209,20 @@ int cask_ring_write(cask_vol *v, uint64_t off, uint64_t len, void *buf);
 /* As journal.Pool.Load. An address may be 0. */
 int cask_load(cask_vol *v, const uint64_t *records, uint64_t n);
 
+#define	CASK_SPILL_BYTES	(128 << 20)	/* in one write-back */
+
+/* As journal.Pool.CanWait. */
+int cask_can_wait(cask_vol *v);
+/* There will be no write-back. If the pool waits for one, it is suspended. */
+void cask_journal_failed(cask_vol *v);
+
 /* ---- long calls; they may block ---- */
 
 #define	CASK_CALL_APPLY		1	/* cask_apply */
 #define	CASK_CALL_LOAD		2	/* cask_load */
 #define	CASK_CALL_WRITE_BACK	3	/* as journal.Pool.WriteBack */
 #define	CASK_CALL_REDO		4	/* the journal, after a crash */
+#define	CASK_CALL_SPILL		5	/* as journal.Pool.Spill */
 
 typedef struct {
 	int kind;

@@ -85,7 +85,7 @@ func newStore(o Options, vol *C.cask_vol, lock medium) *Store {
 	w := s.words()
 	s.info = store.Info{BlockSize: uint32(w[1])}
 	s.size, s.mark = uint64(w[0]), history.Seq(w[2])
-	s.journal = journal.New(behind{s}, journal.Config{Record: int(w[1]), Table: tableSize, Ring: ringBytes})
+	s.journal = journal.New(behind{s}, journal.Config{Record: int(w[1]), Table: tableSize, Ring: ringBytes, Spill: C.CASK_SPILL_BYTES})
 	return s
 }
 
@@ -335,6 +335,9 @@ func (s *Store) Close() error {
 // closePool ends all use of the pool. Then vol is nil, unless that was given up.
 func (s *Store) closePool() error {
 	drained := s.journal.Drain()
+	if drained != nil {
+		C.cask_journal_failed(s.vol)
+	}
 	e := s.sync()
 	close(s.stop)
 	s.watcher.Wait()

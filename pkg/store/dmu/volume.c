@@ -32,6 +32,9 @@ hold_objects(cask_vol *v)
 	if (e != 0)
 		return (e);
 	v->block_size = v->dn->dn_datablksz;
+	v->spilled.max = CASK_SPILL_BYTES / v->block_size;
+	if (v->dn->dn_indblkshift != INDIRECT_SHIFT)
+		return (CASK_FORMAT);
 	return (hold_mark(v));
 }
 
@@ -70,6 +73,9 @@ release(cask_vol *v)
 	taskq_destroy(v->trimmer);
 	lost_free(v);
 	zfs_rangelock_fini(&v->ranges);
+	parents_drop(&v->parents);
+	mutex_destroy(&v->parents.lock);
+	mutex_destroy(&v->spilled.lock);
 	mutex_destroy(&v->mark_lock);
 	free(v->path);
 	free(v->fresh);
@@ -77,7 +83,7 @@ release(cask_vol *v)
 }
 
 int
-cask_open(const char *pool, const char *path, cask_vol **out)
+cask_open(const char *pool, const char *path, cask_cache cache, cask_vol **out)
 {
 	cask_vol *v = calloc(1, sizeof (*v));
 
@@ -91,6 +97,10 @@ cask_open(const char *pool, const char *path, cask_vol **out)
 	v->trimmer = taskq_create("cask-trim", 1, 0, 0, 0, 0);
 	zfs_rangelock_init(&v->ranges, NULL, NULL);
 	mutex_init(&v->mark_lock, NULL, MUTEX_DEFAULT, NULL);
+	mutex_init(&v->spilled.lock, NULL, MUTEX_DEFAULT, NULL);
+	mutex_init(&v->parents.lock, NULL, MUTEX_DEFAULT, NULL);
+	v->parents.n = cache.parents;
+	v->caches_records = cache.records;
 	int e = dmu_objset_own(v->name, DMU_OST_ZVOL, B_FALSE, B_FALSE, v,
 	    &v->os);
 	if (e == 0) {
@@ -134,6 +144,7 @@ cask_info(cask_vol *v, uint64_t *words)
 	words[1] = v->block_size;
 	words[2] = mark;
 	words[3] = spa_last_synced_txg(v->spa);
+	words[4] = spilled_count(&v->spilled);
 }
 
 void
@@ -152,5 +163,7 @@ cask_suspended(cask_vol *v)
 void
 cask_give_back(cask_vol *v)
 {
+	parents_drop(&v->parents);
+	dnode_evict_dbufs(v->dn);
 	memory_give_back(v->spa);
 }

@@ -87,6 +87,38 @@ _Static_assert(offsetof(mark_t, ghost_slots) == 4096, "frozen");
 _Static_assert(sizeof (mark_t) == MARK_BYTES, "frozen");
 _Static_assert(sizeof (meta_t) <= META_HEADER, "frozen");
 
+/*
+ * Indirect blocks of 8 KiB, which compress to one sector of 4 KiB. Each write
+ * at a random place makes ZFS compress and write one again. Larger ones also
+ * fill a TXG after few writes, because they count as dirty data. Blocks as
+ * small as these need free_step.
+ */
+#define	INDIRECT_SHIFT	13	/* frozen */
+#define	CHILDREN	(1 << (INDIRECT_SHIFT - SPA_BLKPTRSHIFT))
+
+/* parents.c */
+typedef struct {
+	kmutex_t lock;
+	struct kept_parent *slots;	/* NULL: all are empty */
+	uint64_t n;
+} parents_t;
+
+/* spilled.c */
+typedef struct {
+	uint64_t blkid;
+	blkptr_t bp;
+	_Bool zero;		/* it has only zeroes */
+	_Bool rewritten;	/* see journal.Record */
+	_Bool replaced;		/* by a later one in the list */
+} spilled_t;
+
+typedef struct {
+	kmutex_t lock;
+	spilled_t *all;
+	uint32_t *index;	/* a hash table of places in all, plus one */
+	uint64_t n, max;
+} spilled_list_t;
+
 struct cask_vol {
 	char name[ZFS_MAX_DATASET_NAME_LEN];	/* of the dataset */
 	char pool[ZFS_MAX_DATASET_NAME_LEN];
@@ -108,7 +140,12 @@ struct cask_vol {
 	uint64_t snapshots;		/* temporary ones made so far; atomic */
 	uint64_t rewound;		/* see log_rewind */
 	uint64_t ring[RING_BLOCKS];	/* where its blocks are in the vdev */
-	int settled;			/* see records_settle */
+	int settled;			/* see tree_settle */
+	int caches_records;		/* see cask_cache */
+	parents_t parents;
+	spilled_list_t spilled;
+	dmu_tx_t *spill_tx;		/* see spill.c; or NULL */
+	uint64_t spill_txg;		/* its TXG, or 0; atomic */
 	/* a hashed set of the blocks written in TXG fresh_txg; see ghost.c */
 	uint64_t *fresh;
 	uint64_t fresh_txg;
@@ -149,20 +186,6 @@ typedef struct {
 
 _Static_assert(sizeof (record_t) == CASK_RECORD_WORDS * sizeof (uint64_t),
     "flat");
-
-/* The number of the indirect block above a record. */
-static inline uint64_t
-parent_of(const cask_vol *v, uint64_t blkid)
-{
-	return (blkid >> (v->dn->dn_indblkshift - SPA_BLKPTRSHIFT));
-}
-
-static inline blkptr_t *
-pointer_in(const cask_vol *v, dmu_buf_impl_t *parent, uint64_t blkid)
-{
-	return ((blkptr_t *)parent->db.db_data + P2PHASE(blkid,
-	    1ULL << (v->dn->dn_indblkshift - SPA_BLKPTRSHIFT)));
-}
 
 static inline const char *
 data_of(const op_t *op)
@@ -277,13 +300,80 @@ void lost_free(cask_vol *v);
 /* ring.c: the pool names key from this TXG on. In syncing context. */
 void ring_name_key(cask_vol *v, uint64_t key, dmu_tx_t *tx);
 
-/* records.c: hold and read the indirect block above a record. The tag is v. */
-int parent_hold(cask_vol *v, uint64_t blkid, dmu_buf_impl_t **out);
+/* parents.c: raw is a block as it is on the disk. */
+void parents_drop(parents_t *c);
+void parents_keep(parents_t *c, uint64_t id, const blkptr_t *bp,
+    const char *raw);
+/* Returns 0 when the cache does not have it. */
+int parents_get(parents_t *c, uint64_t id, const blkptr_t *bp,
+    blkptr_t *children);
+int block_unpack(const blkptr_t *bp, char *raw, void *to);
+
+/* fetch.c: then is called once, maybe at once, maybe on another thread. */
+typedef struct fetch fetch_t;
+typedef void fetched_t(fetch_t *f, int error);
+
+struct fetch {
+	cask_vol *vol;
+	uint64_t blkid;		/* of a record */
+	char *to;		/* for a part of it */
+	uint64_t from, len;
+	blkptr_t bp;
+	char *raw;
+	fetched_t *then;
+};
+
+/* Is this an ordinary block of that size? */
+int can_fetch(const blkptr_t *bp, uint64_t size);
+/* f->bp points to the record's parent. Make it point to the record. */
+void fetch_pointer(fetch_t *f, fetched_t *then);
+/* f->bp points to the record. Read its part. */
+void fetch_record(fetch_t *f, fetched_t *then);
+
+/* spilled.c */
+void spilled_add(spilled_list_t *l, const spilled_t *s);
+/* Returns 0 when the list does not have the record. */
+int spilled_find(spilled_list_t *l, uint64_t blkid, blkptr_t *bp);
+uint64_t spilled_count(spilled_list_t *l);
+/* Empty the list. The caller frees what l->all was. */
+void spilled_forget(spilled_list_t *l);
+
+/* tree.c: hold and read indirect block id of that level. The tag is v. */
+int indirect_hold(cask_vol *v, int level, uint64_t id, dmu_buf_impl_t **out);
+/* Its pointer to block id of the level below. */
+blkptr_t indirect_child(dmu_buf_impl_t *db, uint64_t id);
+/* Destroy the dbuf of a block that is not dirty, and those below it. */
+void forget_dbuf(cask_vol *v, int level, uint64_t id);
 /* Wait until the indirect blocks say all that was changed through the DMU. */
-int records_settle(cask_vol *v);
-/* Write records to new places in txg, which is open. */
-int records_write(cask_vol *v, const record_t *r, uint64_t n, uint64_t txg,
-    blkptr_t *bps);
+int tree_settle(cask_vol *v);
+
+/* load.c: cask_load, when the tree is settled */
+int records_load(cask_vol *v, const record_t *r, uint64_t n);
+
+/* writer.c: blocks of one level go to new places in txg, which is open. */
+typedef struct {
+	cask_vol *vol;
+	uint64_t txg;
+	uint64_t size;		/* of a block */
+	zio_prop_t how;
+	char *stage;		/* data that is placed and not written */
+	uint64_t staged;	/* bytes */
+	pieces_t pieces;	/* of stage */
+	int error;		/* the first one */
+} writer_t;
+
+void writer_begin(writer_t *w, cask_vol *v, int level, uint64_t txg);
+/* Returns the block as it is on the disk, until the next call; or NULL. */
+const char *writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp);
+/* All is written when it returns 0. */
+int writer_end(writer_t *w);
+
+/* spill.c: see CASK_CALL_SPILL */
+int spill_records(cask_vol *v, const record_t *r, uint64_t n);
+/* The caller commits the transaction, or calls spill_abandon. */
+dmu_tx_t *spill_end(cask_vol *v);
+/* Suspend the pool. Returns CASK_SUSPENDED. */
+int spill_abandon(cask_vol *v);
 
 /* writeback.c: see CASK_CALL_WRITE_BACK */
 int write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c);

@@ -1,35 +1,189 @@
 //go:build cgo && linux
 
 /*
- * A write-back: a table of the journal becomes a part of the pool, in one TXG.
+ * A write-back: the spilled records become a part of the pool, in their TXG.
  *
- * 1. A transaction keeps the TXG open. The records are written to new places
- *    (records.c). Their indirect blocks and the mark become dirty.
- * 2. When the TXG begins to sync, the pointers in the indirect blocks are
- *    replaced (link_records). ZFS then writes these blocks as always.
+ * 1. Their parents are written to new places, with the new pointers. The
+ *    indirect blocks above the parents, and the mark, become dirty.
+ * 2. When the TXG begins to sync, the pointers to the parents are replaced
+ *    (link_parents). ZFS then writes the dirty blocks as always.
  * 3. Before any other task of that TXG, the old blocks are freed (free_old).
  *
- * Steps 2 and 3 do what dbuf_write_ready and dbuf_write_done do for a dbuf. No
- * change through the DMU may be in the same TXG, or in an unsynced one before
- * it: records_settle sees to that, and the caller waits for the write-back.
+ * That is what dbuf_write_ready and dbuf_write_done do for a dbuf. No change
+ * through the DMU may be in the same TXG, or in an unsynced one before it:
+ * tree_settle sees to that, and the caller waits for the write-back.
  */
 #include "volume.h"
 #include <sys/dsl_synctask.h>
 
+#define	READ_AHEAD	64	/* parents at once */
+
+typedef struct {
+	dmu_buf_impl_t *above;	/* held */
+	uint64_t id;
+	uint64_t first, end;	/* its records */
+	blkptr_t bp, old;
+} parent_t;
+
 typedef struct {
 	cask_vol *vol;
-	const record_t *records;
-	uint64_t n;
+	dmu_tx_t *tx;
 	uint64_t key;
-	dmu_buf_impl_t **parents;	/* held, for each record */
-	blkptr_t *bps;			/* the new ones; after step 2 the old */
+	spilled_t *spilled;	/* ours to free after step 2 */
+	uint64_t n_spilled;
+	spilled_t **records;	/* those that count, ascending */
+	blkptr_t *old;		/* of each one */
+	uint64_t n;
+	parent_t *parents;
+	uint64_t n_parents;
 } writeback_t;
 
-/* Is record i the first one below its indirect block? */
+static int
+by_number(const void *a, const void *b)
+{
+	return (TREE_CMP((*(spilled_t **)a)->blkid, (*(spilled_t **)b)->blkid));
+}
+
+static void
+list_changes(writeback_t *w)
+{
+	w->records = calloc(w->n_spilled + 1, sizeof (*w->records));
+	w->old = calloc(w->n_spilled + 1, sizeof (*w->old));
+	w->parents = malloc((w->n_spilled + 1) * sizeof (*w->parents));
+	VERIFY(w->records != NULL && w->old != NULL && w->parents != NULL);
+	for (uint64_t i = 0; i < w->n_spilled; i++) {
+		if (!w->spilled[i].replaced)
+			w->records[w->n++] = &w->spilled[i];
+	}
+	qsort(w->records, w->n, sizeof (*w->records), by_number);
+	for (uint64_t i = 0; i < w->n; i++) {
+		uint64_t id = w->records[i]->blkid / CHILDREN;
+		if (i == 0 || w->parents[w->n_parents - 1].id != id) {
+			w->parents[w->n_parents++] =
+			    (parent_t){ .id = id, .first = i };
+		}
+		w->parents[w->n_parents - 1].end = i + 1;
+	}
+}
+
+/* A hole where something was says when it was made. */
+static void
+date_hole(writeback_t *w, blkptr_t *bp, const blkptr_t *old, int level)
+{
+	cask_vol *v = w->vol;
+
+	if (!BP_IS_HOLE(bp) || old->blk_birth == 0 ||
+	    !spa_feature_is_active(v->spa, SPA_FEATURE_HOLE_BIRTH))
+		return;
+	BP_SET_LSIZE(bp, level == 0 ? v->block_size : CHILDREN * sizeof (*bp));
+	BP_SET_TYPE(bp, v->dn->dn_type);
+	BP_SET_LEVEL(bp, level);
+	BP_SET_BIRTH(bp, dmu_tx_get_txg(w->tx), 0);
+}
+
+/* The DMU knows what a hole has in it, and the other copies of a block. */
+static int
+read_parent(cask_vol *v, parent_t *p, blkptr_t *children)
+{
+	dmu_buf_impl_t *db;
+	int e = indirect_hold(v, 2, p->id / CHILDREN, &p->above);
+
+	if (e != 0)
+		return (e);
+	p->old = indirect_child(p->above, p->id);
+	if (parents_get(&v->parents, p->id, &p->old, children) ||
+	    (e = indirect_hold(v, 1, p->id, &db)) != 0)
+		return (e);
+	memcpy(children, db->db.db_data, CHILDREN * sizeof (*children));
+	dbuf_rele(db, v);
+	return (0);
+}
+
+static int
+write_parent(writeback_t *w, parent_t *p, writer_t *writer)
+{
+	blkptr_t children[CHILDREN];
+	uint64_t fill = 0;
+	int e = read_parent(w->vol, p, children);
+
+	if (e != 0)
+		return (e);
+	for (uint64_t i = p->first; i < p->end; i++) {
+		blkptr_t *in = &children[w->records[i]->blkid % CHILDREN];
+		w->old[i] = *in;
+		*in = w->records[i]->bp;
+		date_hole(w, in, &w->old[i], 0);
+	}
+	for (int i = 0; i < CHILDREN; i++)
+		fill += !BP_IS_HOLE(&children[i]);
+	if (fill == 0)	/* it becomes a hole: dbuf_write_children_ready */
+		memset(children, 0, sizeof (children));
+	const char *raw = writer_add(writer, p->id, children, &p->bp);
+	if (!BP_IS_HOLE(&p->bp))
+		BP_SET_FILL(&p->bp, fill);
+	date_hole(w, &p->bp, &p->old, 1);
+	if (raw != NULL)
+		parents_keep(&w->vol->parents, p->id, &p->bp, raw);
+	return (0);
+}
+
+/* Errors show again in read_parent. */
+static void
+read_ahead(writeback_t *w, uint64_t from)
+{
+	record_t some[READ_AHEAD];
+	uint64_t n = MIN(READ_AHEAD, w->n_parents - from);
+
+	for (uint64_t i = 0; i < n; i++)
+		some[i] = (record_t){ w->parents[from + i].id * CHILDREN };
+	(void) records_load(w->vol, some, n);
+}
+
+static int
+write_parents(writeback_t *w)
+{
+	writer_t writer;
+	int e = 0;
+
+	writer_begin(&writer, w->vol, 1, dmu_tx_get_txg(w->tx));
+	for (uint64_t i = 0; e == 0 && i < w->n_parents; i++) {
+		if (i % READ_AHEAD == 0)
+			read_ahead(w, i);
+		e = write_parent(w, &w->parents[i], &writer);
+	}
+	int written = writer_end(&writer);
+	return (e != 0 ? e : written);
+}
+
+/* Is parent i the first one below its indirect block? */
 static int
 is_first(const writeback_t *w, uint64_t i)
 {
-	return (i == 0 || w->parents[i] != w->parents[i - 1]);
+	return (i == 0 || w->parents[i].above != w->parents[i - 1].above);
+}
+
+/* The mark record is writable. */
+static void
+dirty_above(writeback_t *w)
+{
+	cask_vol *v = w->vol;
+
+	rw_enter(&v->dn->dn_struct_rwlock, RW_WRITER);
+	dnode_new_blkid(v->dn, w->records[w->n - 1]->blkid, w->tx, B_FALSE,
+	    B_FALSE);
+	rw_exit(&v->dn->dn_struct_rwlock);
+	for (uint64_t i = 0; i < w->n_parents; i++) {
+		if (is_first(w, i))
+			dmu_buf_will_dirty(&w->parents[i].above->db, w->tx);
+	}
+	for (uint64_t i = 0; i < w->n; i++) {
+		const spilled_t *r = w->records[i];
+		uint64_t off = r->blkid * v->block_size;
+		if (r->zero)
+			region_set(v, off, v->block_size, w->tx);
+		if (r->zero && r->rewritten)
+			ghost_add(v, off, v->block_size, w->tx);
+	}
 }
 
 static int
@@ -39,14 +193,23 @@ no_check(void *arg, dmu_tx_t *tx)
 	return (0);
 }
 
+/* A record that was replaced never belonged to the dataset. */
 static void
 free_old(void *arg, dmu_tx_t *tx)
 {
 	writeback_t *w = arg;
+	dsl_dataset_t *ds = dmu_objset_ds(w->vol->os);
 
-	for (uint64_t i = 0; i < w->n; i++) {
-		(void) dsl_dataset_block_kill(dmu_objset_ds(w->vol->os),
-		    &w->bps[i], tx, B_FALSE);
+	for (uint64_t i = 0; i < w->n; i++)
+		(void) dsl_dataset_block_kill(ds, &w->old[i], tx, B_FALSE);
+	for (uint64_t i = 0; i < w->n_parents; i++) {
+		(void) dsl_dataset_block_kill(ds, &w->parents[i].old, tx,
+		    B_FALSE);
+	}
+	for (const spilled_t *s = w->spilled; s < w->spilled + w->n_spilled;
+	    s++) {
+		if (s->replaced && !BP_IS_HOLE(&s->bp))
+			zio_free(w->vol->spa, dmu_tx_get_txg(tx), &s->bp);
 	}
 }
 
@@ -69,42 +232,25 @@ free_old_first(writeback_t *w, dmu_tx_t *tx)
 	VERIFY(txg_list_add(&t->dst_pool->dp_sync_tasks, t, t->dst_txg));
 }
 
-/* Only readers hold the dbuf of a record, and they have the range lock. */
-static void
-forget_dbuf(cask_vol *v, uint64_t blkid)
+/* Returns how many more bytes the new block takes than the old one. */
+static int64_t
+born(cask_vol *v, const blkptr_t *bp, const blkptr_t *old, dmu_tx_t *tx)
 {
-	dmu_buf_impl_t *db;
-
-	while ((db = dbuf_find(v->os, DATA_OBJ, 0, blkid)) != NULL) {
-		if (zfs_refcount_is_zero(&db->db_holds)) {
-			dbuf_destroy(db);
-		} else {
-			mutex_exit(&db->db_mtx);
-			(void) sched_yield();
-		}
-	}
+	dsl_dataset_block_born(dmu_objset_ds(v->os), bp, tx);
+	return (bp_get_dsize_sync(v->spa, bp) - bp_get_dsize_sync(v->spa, old));
 }
 
-/* Returns how many more bytes the record takes. *bp becomes the old pointer. */
-static int64_t
-link_one(cask_vol *v, dmu_buf_impl_t *parent, uint64_t blkid, blkptr_t *bp,
-    dmu_tx_t *tx)
+static void
+count_space(writeback_t *w, dmu_tx_t *tx)
 {
-	blkptr_t *in = pointer_in(v, parent, blkid), old = *in;
+	cask_vol *v = w->vol;
+	int64_t grown = 0;
 
-	if (BP_IS_HOLE(bp) && old.blk_birth != 0 &&
-	    spa_feature_is_active(v->spa, SPA_FEATURE_HOLE_BIRTH)) {
-		BP_SET_LSIZE(bp, v->block_size);
-		BP_SET_TYPE(bp, v->dn->dn_type);
-		BP_SET_BIRTH(bp, dmu_tx_get_txg(tx), 0);
-	}
-	dsl_dataset_block_born(dmu_objset_ds(v->os), bp, tx);
-	rw_enter(&parent->db_rwlock, RW_WRITER);
-	*in = *bp;
-	rw_exit(&parent->db_rwlock);
-	forget_dbuf(v, blkid);
-	*bp = old;
-	return (bp_get_dsize_sync(v->spa, in) - bp_get_dsize_sync(v->spa, bp));
+	for (uint64_t i = 0; i < w->n; i++)
+		grown += born(v, &w->records[i]->bp, &w->old[i], tx);
+	for (uint64_t i = 0; i < w->n_parents; i++)
+		grown += born(v, &w->parents[i].bp, &w->parents[i].old, tx);
+	dnode_diduse_space(v->dn, grown);
 }
 
 /*
@@ -114,141 +260,86 @@ link_one(cask_vol *v, dmu_buf_impl_t *parent, uint64_t blkid, blkptr_t *bp,
 static void
 raise_last(dnode_t *dn, uint64_t blkid)
 {
+	arc_release(dn->dn_dbuf->db_buf, dn->dn_dbuf);
 	mutex_enter(&dn->dn_mtx);
 	dn->dn_phys->dn_maxblkid = MAX(dn->dn_phys->dn_maxblkid, blkid);
 	mutex_exit(&dn->dn_mtx);
 }
 
+/* A dbuf beyond the last block has no parent, so records go one by one. */
+static void
+link_parent(writeback_t *w, const parent_t *p)
+{
+	rw_enter(&p->above->db_rwlock, RW_WRITER);
+	((blkptr_t *)p->above->db.db_data)[p->id % CHILDREN] = p->bp;
+	rw_exit(&p->above->db_rwlock);
+	for (uint64_t i = p->first; i < p->end; i++)
+		forget_dbuf(w->vol, 0, w->records[i]->blkid);
+	forget_dbuf(w->vol, 1, p->id);
+}
+
 /* arc_release: the ARC's copy of a block must not change with the dbuf. */
 static void
-link_records(void *arg, dmu_tx_t *tx)
+link_parents(void *arg, dmu_tx_t *tx)
 {
 	writeback_t *w = arg;
 	cask_vol *v = w->vol;
-	int64_t grown = 0;
 
 	ring_name_key(v, w->key, tx);
 	if (w->n == 0)
 		return;
-	arc_release(v->dn->dn_dbuf->db_buf, v->dn->dn_dbuf);
-	raise_last(v->dn, w->records[w->n - 1].blkid);
+	count_space(w, tx);
+	raise_last(v->dn, w->records[w->n - 1]->blkid);
 	zfs_locked_range_t *lr = zfs_rangelock_enter(&v->ranges, 0, UINT64_MAX,
 	    RL_WRITER);
-	for (uint64_t i = 0; i < w->n; i++) {
-		dmu_buf_impl_t *db = w->parents[i];
+	for (uint64_t i = 0; i < w->n_parents; i++) {
+		dmu_buf_impl_t *db = w->parents[i].above;
 		if (is_first(w, i))
 			arc_release(db->db_buf, db);
-		grown += link_one(v, db, w->records[i].blkid, &w->bps[i], tx);
+		link_parent(w, &w->parents[i]);
 	}
+	spilled_forget(&v->spilled);
 	zfs_rangelock_exit(lr);
-	dnode_diduse_space(v->dn, grown);
 	free_old_first(w, tx);
 }
 
 static int
-hold_parents(writeback_t *w)
-{
-	cask_vol *v = w->vol;
-	int e = 0;
-
-	for (uint64_t i = 0; e == 0 && i < w->n; i++) {
-		uint64_t blkid = w->records[i].blkid;
-		if (i > 0 && w->parents[i - 1]->db_blkid == parent_of(v, blkid))
-			dbuf_add_ref(w->parents[i] = w->parents[i - 1], v);
-		else
-			e = parent_hold(v, blkid, &w->parents[i]);
-	}
-	return (e);
-}
-
-/*
- * One hold covers each indirect block. The space for the other records is not
- * reserved: cask_load has seen enough.
- */
-static int
-begin_tx(writeback_t *w, dmu_tx_t **out)
-{
-	cask_vol *v = w->vol;
-	dmu_tx_t *tx = *out = dmu_tx_create(v->os);
-	uint64_t region = UINT64_MAX;
-
-	dmu_tx_mark_netfree(tx);
-	dmu_tx_hold_write_by_dnode(tx, v->mark_dn, 0, MARK_BYTES);
-	for (uint64_t i = 0; i < w->n; i++) {
-		uint64_t off = w->records[i].blkid * v->block_size;
-		if (is_first(w, i)) {
-			dmu_tx_hold_write_by_dnode(tx, v->dn, off,
-			    v->block_size);
-		}
-		if (off / v->region != region &&
-		    all_zero(w->records[i].data, v->block_size)) {
-			region = off / v->region;
-			region_hold(v, off, v->block_size, tx);
-		}
-	}
-	return (tx_assign(v, tx, 1));
-}
-
-/* The mark record is writable. */
-static void
-dirty_records(writeback_t *w, dmu_tx_t *tx)
-{
-	cask_vol *v = w->vol;
-
-	rw_enter(&v->dn->dn_struct_rwlock, RW_WRITER);
-	dnode_new_blkid(v->dn, w->records[w->n - 1].blkid, tx, B_FALSE,
-	    B_FALSE);
-	rw_exit(&v->dn->dn_struct_rwlock);
-	for (uint64_t i = 0; i < w->n; i++) {
-		const record_t *r = &w->records[i];
-		uint64_t off = r->blkid * v->block_size;
-		if (is_first(w, i))
-			dmu_buf_will_dirty(&w->parents[i]->db, tx);
-		if (!all_zero(r->data, v->block_size))
-			continue;
-		region_set(v, off, v->block_size, tx);
-		if (r->rewritten)
-			ghost_add(v, off, v->block_size, tx);
-	}
-}
-
-/* After CASK_SUSPENDED the TXG stays open, and never gets to the disk. */
-static int
 write_back(writeback_t *w, uint64_t seq, int tainted)
 {
 	cask_vol *v = w->vol;
-	dmu_tx_t *tx;
-	int e = w->n > 0 ? records_settle(v) : 0;
+	uint64_t txg = dmu_tx_get_txg(w->tx);
 
-	if (e != 0 || (e = hold_parents(w)) != 0 || (e = begin_tx(w, &tx)) != 0)
-		return (e);
-	uint64_t txg = dmu_tx_get_txg(tx);
-	if (records_write(v, w->records, w->n, txg, w->bps) != 0)
-		return (CASK_SUSPENDED);
+	if (write_parents(w) != 0)
+		return (spill_abandon(v));
 	if (seq != 0)
-		mark_advance(v, seq, 0, 0, tx);
+		mark_advance(v, seq, 0, 0, w->tx);
 	if (tainted)
-		mark_advance(v, 0, 0, 0, tx);
+		mark_advance(v, 0, 0, 0, w->tx);
 	if (w->n > 0)
-		dirty_records(w, tx);
-	dsl_early_sync_task_nowait(dmu_objset_pool(v->os), link_records, w, tx);
-	dmu_tx_commit(tx);
+		dirty_above(w);
+	dsl_early_sync_task_nowait(dmu_objset_pool(v->os), link_parents, w,
+	    w->tx);
+	dmu_tx_commit(w->tx);
 	txg_wait_synced(dmu_objset_pool(v->os), txg);
+	free(w->spilled);
 	return (file_flush_error(v->path));
 }
 
 int
 write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c)
 {
-	writeback_t w = { v, (const record_t *)words, c->n, c->key,
-	    calloc(c->n + 1, sizeof (*w.parents)),
-	    calloc(c->n + 1, sizeof (*w.bps)) };
+	int e = spill_records(v, (const record_t *)words, c->n);
 
-	VERIFY(w.parents != NULL && w.bps != NULL);
-	int e = write_back(&w, c->seq, c->tainted);
-	for (uint64_t i = 0; w.parents[i] != NULL; i++)
-		dbuf_rele(w.parents[i], v);
+	if (e != 0)
+		return (e);
+	writeback_t w = { v, spill_end(v), c->key, v->spilled.all,
+	    v->spilled.n };
+	list_changes(&w);
+	e = write_back(&w, c->seq, c->tainted);
+	for (uint64_t i = 0; i < w.n_parents && w.parents[i].above != NULL; i++)
+		dbuf_rele(w.parents[i].above, v);
 	free(w.parents);
-	free(w.bps);
+	free(w.old);
+	free(w.records);
 	return (e);
 }

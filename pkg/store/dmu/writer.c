@@ -1,0 +1,120 @@
+//go:build cgo && linux
+
+/*
+ * Blocks of the volume, written without dbufs, the ARC and zios. Those would
+ * cost ten times as much as the data. What is written here is what ZFS's
+ * zio_write_compress would write, so replicas have the same checksums either
+ * way.
+ */
+#include "volume.h"
+#include <sys/metaslab.h>
+#include <sys/abd.h>
+#include <zfs_fletcher.h>
+
+#define	STAGE_BYTES	(PIECES_MAX * 4096)	/* written at once */
+
+void
+writer_begin(writer_t *w, cask_vol *v, int level, uint64_t txg)
+{
+	*w = (writer_t){ .vol = v, .txg = txg,
+	    .size = level == 0 ? v->block_size : CHILDREN * sizeof (blkptr_t) };
+	VERIFY0(posix_memalign((void **)&w->stage, 4096, STAGE_BYTES));
+	dmu_write_policy(v->os, v->dn, level, WP_DMU_SYNC, &w->how);
+	w->how.zp_nopwrite = B_FALSE;
+}
+
+static void
+write_stage(writer_t *w)
+{
+	if (w->error == 0 && w->staged > 0)
+		w->error = direct_write(w->vol->spa, &w->pieces, 0);
+	w->staged = w->pieces.n = 0;
+}
+
+/* Find a place for the next size bytes of the stage, and describe it. */
+static int
+place(writer_t *w, uint64_t size, enum zio_compress compress, blkptr_t *bp)
+{
+	spa_t *spa = w->vol->spa;
+	char *data = w->stage + w->staged;
+	zio_alloc_list_t trace;
+
+	metaslab_trace_init(&trace);
+	int e = metaslab_alloc(spa, spa_normal_class(spa), size, bp, 1, w->txg,
+	    NULL, 0, &trace, NULL, 0);
+	metaslab_trace_fini(&trace);
+	if (e != 0)
+		return (e);
+	BP_SET_LSIZE(bp, w->size);
+	BP_SET_LEVEL(bp, w->how.zp_level);
+	BP_SET_PSIZE(bp, size);
+	BP_SET_TYPE(bp, w->how.zp_type);
+	BP_SET_COMPRESS(bp, compress);
+	BP_SET_CHECKSUM(bp, ZIO_CHECKSUM_FLETCHER_4);
+	BP_SET_BYTEORDER(bp, ZFS_HOST_BYTEORDER);
+	fletcher_4_native(data, size, NULL, &bp->blk_cksum);
+	pieces_add(&w->pieces, DVA_GET_OFFSET(&bp->blk_dva[0]), data, size);
+	w->staged += size;
+	return (0);
+}
+
+/* Returns 0 unless the block is a hole or one plain block. */
+static int
+stage_block(writer_t *w, abd_t *data, blkptr_t *bp)
+{
+	const zio_prop_t *how = &w->how;
+	spa_t *spa = w->vol->spa;
+	uint64_t whole = w->size, size = whole;
+	char *to = w->stage + w->staged;
+
+	if (how->zp_checksum != ZIO_CHECKSUM_FLETCHER_4 ||
+	    how->zp_copies != 1 || how->zp_encrypt)
+		return (0);	/* set with stock ZFS */
+	if (how->zp_compress != ZIO_COMPRESS_OFF) {
+		size = zio_compress_data(how->zp_compress, data, to, whole,
+		    how->zp_complevel);
+	}
+	if (size == 0)
+		return (1);	/* a hole */
+	if (size <= BPE_PAYLOAD_SIZE && how->zp_level == 0)
+		return (0);	/* it fits into its pointer */
+	uint64_t rounded = P2ROUNDUP(size, spa->spa_min_alloc);
+	if (rounded >= whole) {
+		abd_copy_to_buf(to, data, whole);
+		return (place(w, whole, ZIO_COMPRESS_OFF, bp) == 0);
+	}
+	memset(to + size, 0, rounded - size);
+	return (place(w, rounded, how->zp_compress, bp) == 0);
+}
+
+/* The rare cases are left to ZFS, as in dmu_sync_late_arrival. */
+const char *
+writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp)
+{
+	cask_vol *v = w->vol;
+	zbookmark_phys_t zb;
+
+	if (w->staged + w->size > STAGE_BYTES || w->pieces.n == PIECES_MAX)
+		write_stage(w);
+	abd_t *abd = abd_get_from_buf(data, w->size);
+	uint64_t before = w->staged;
+	BP_ZERO(bp);
+	if (w->error == 0 && !stage_block(w, abd, bp)) {
+		BP_ZERO(bp);
+		SET_BOOKMARK(&zb, dmu_objset_id(v->os), DATA_OBJ,
+		    w->how.zp_level, id);
+		VERIFY0(zio_wait(zio_write(NULL, v->spa, w->txg, bp, abd,
+		    w->size, w->size, &w->how, NULL, NULL, NULL, NULL, NULL,
+		    ZIO_PRIORITY_ASYNC_WRITE, ZIO_FLAG_MUSTSUCCEED, &zb)));
+	}
+	abd_free(abd);
+	return (w->staged > before ? w->stage + before : NULL);
+}
+
+int
+writer_end(writer_t *w)
+{
+	write_stage(w);
+	free(w->stage);
+	return (w->error);
+}

@@ -143,3 +143,6 @@ func (s *Store) Tick(now time.Time) { s.journal.Tick(now) }
 
 // GiveBack drops the caches, and leaves the journal as it is.
 func (s *Store) GiveBack() { s.giveBack() }
+
+// Trim trims the next metaslab that has something, as the store does once in a while.
+func (s *Store) Trim(busy bool) { s.trimNext(busy) }

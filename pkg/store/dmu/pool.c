@@ -256,7 +256,7 @@ cask_export(const char *pool)
 
 typedef struct {
 	cask_vol *vol;
-	uint64_t *next;
+	uint64_t small;
 } trim_t;
 
 static void
@@ -264,14 +264,14 @@ trim(void *arg)
 {
 	trim_t *t = arg;
 
-	trim_next(t->vol->spa, t->next);
+	trim_next(t->vol->spa, &t->vol->next_trim, t->small);
 }
 
 /* The queue's thread does nothing else: trim_next needs that. */
 void
-cask_trim(cask_vol *v, uint64_t *next)
+trim_pool(cask_vol *v, uint64_t small)
 {
-	trim_t t = { v, next };
+	trim_t t = { v, small };
 
 	(void) taskq_dispatch(v->trimmer, trim, &t, TQ_SLEEP);
 	taskq_wait(v->trimmer);

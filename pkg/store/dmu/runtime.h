@@ -75,10 +75,11 @@ void log_rewind(spa_t *spa, uint64_t *rewound);
 
 /*
  * Give the file system what was freed in one metaslab: the next one from *next
- * on that has something. Only on a thread that does nothing else
+ * on that has something. Of its small ranges only so many go, and the others
+ * stay for a later call. Only on a thread that does nothing else
  * (extent_punch).
  */
-void trim_next(spa_t *spa, uint64_t *next);
+void trim_next(spa_t *spa, uint64_t *next, uint64_t small);
 
 /* Drop what is cached and clean, and give free memory back to the kernel. */
 void memory_give_back(spa_t *spa);

@@ -11,6 +11,7 @@
 #include <sys/vdev_trim.h>
 
 #define	TRIM_MIN	(32ULL << 10)	/* less is soon written again */
+#define	TRIM_LARGE	(1ULL << 20)	/* less is a small range */
 
 /* Keeps ZFS from starting its own thread. */
 void
@@ -19,13 +20,27 @@ vdev_autotrim_restart(spa_t *spa)
 	(void) spa;
 }
 
+typedef struct {
+	const vdev_t *vd;
+	metaslab_t *ms;
+	uint64_t small;		/* ranges that may still go */
+} trim_t;
+
 static void
 punch(void *arg, uint64_t start, uint64_t len)
 {
-	const vdev_t *vd = arg;
+	trim_t *t = arg;
 
-	if (len >= TRIM_MIN)
-		extent_punch(vd->vdev_tsd, VDEV_LABEL_START_SIZE + start, len);
+	if (len < TRIM_MIN)
+		return;
+	if (len < TRIM_LARGE && t->small == 0) {
+		mutex_enter(&t->ms->ms_lock);
+		range_tree_add(t->ms->ms_trim, start, len);
+		mutex_exit(&t->ms->ms_lock);
+		return;
+	}
+	t->small -= len < TRIM_LARGE;
+	extent_punch(t->vd->vdev_tsd, VDEV_LABEL_START_SIZE + start, len);
 }
 
 static int
@@ -42,7 +57,7 @@ has_freed(metaslab_t *ms)
  * holes while they are punched. There is no need to wait for a TXG.
  */
 static void
-trim(vdev_t *vd, metaslab_t *ms)
+trim(vdev_t *vd, metaslab_t *ms, uint64_t small)
 {
 	range_tree_t *freed = range_tree_create(NULL, RANGE_SEG64, NULL, 0, 0);
 
@@ -51,14 +66,15 @@ trim(vdev_t *vd, metaslab_t *ms)
 	range_tree_swap(&ms->ms_trim, &freed);
 	mutex_exit(&ms->ms_lock);
 	spa_config_enter(vd->vdev_spa, SCL_STATE, FTAG, RW_READER);
-	range_tree_vacate(freed, vdev_writeable(vd) ? punch : NULL, vd);
+	range_tree_vacate(freed, vdev_writeable(vd) ? punch : NULL,
+	    &(trim_t){ vd, ms, small });
 	spa_config_exit(vd->vdev_spa, SCL_STATE, FTAG);
 	range_tree_destroy(freed);
 	metaslab_enable(ms, B_FALSE, B_FALSE);
 }
 
 void
-trim_next(spa_t *spa, uint64_t *next)
+trim_next(spa_t *spa, uint64_t *next, uint64_t small)
 {
 	vdev_t *vd = spa->spa_root_vdev->vdev_child[0];
 
@@ -67,7 +83,7 @@ trim_next(spa_t *spa, uint64_t *next)
 		metaslab_t *ms = vd->vdev_ms[(*next)++ % vd->vdev_ms_count];
 		spa_config_exit(spa, SCL_CONFIG, FTAG);
 		if (has_freed(ms)) {
-			trim(vd, ms);
+			trim(vd, ms, small);
 			return;
 		}
 	}

@@ -124,11 +124,6 @@ int cask_suspended(cask_vol *v);
 int cask_expand(cask_vol *v);
 /* Drop what is cached and clean, and give free memory back to the kernel. */
 void cask_give_back(cask_vol *v);
-/*
- * Give the file system what was freed in one metaslab: the next one from *next
- * on that has something. May block.
- */
-void cask_trim(cask_vol *v, uint64_t *next);
 
 /* kinds of operations */
 #define	CASK_OP_WRITE	1
@@ -223,6 +218,7 @@ void cask_journal_failed(cask_vol *v);
 #define	CASK_CALL_WRITE_BACK	3	/* as journal.Pool.WriteBack */
 #define	CASK_CALL_REDO		4	/* the journal, after a crash */
 #define	CASK_CALL_SPILL		5	/* as journal.Pool.Spill */
+#define	CASK_CALL_TRIM		6	/* trim_next, with n small ranges */
 
 typedef struct {
 	int kind;

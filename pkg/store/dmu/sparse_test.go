@@ -9,11 +9,13 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/dmu"
+	"github.com/cask-storage/cask/pkg/store/storetest"
 )
 
 // sparse is a model of a large volume. It has one byte for each 4096 that were written.
@@ -141,6 +143,37 @@ func TestUnmapReturnsSpace(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// A store that is in use gives only a few small ranges back at a time. It forgets none.
+func TestTrimWhileBusy(t *testing.T) {
+	alone(t)
+	const span, piece = 32 * mib, 64 << 10
+	dmu.SetTrimInterval(time.Hour)
+	o := extent(t, span)
+	s, data := create(t, o), random(span)
+	for off := uint64(0); off < span; off += mib {
+		mustApply(t, s, writeOp(s.Info().Mark+1, off, data[off:][:mib]))
+	}
+	for off := uint64(0); off < span; off += 2 * piece {
+		mustApply(t, s, store.Op{Kind: store.Unmap, Seq: s.Info().Mark + 1, Extent: block.Extent{Off: off, Len: piece}})
+		clear(data[off:][:piece])
+	}
+	returned := func(busy bool, trims int) int64 {
+		before := allocated(t, o.Path)
+		for range trims {
+			s.Trim(busy)
+		}
+		return before - allocated(t, o.Path)
+	}
+	must(t, s.Sync(), s.Sync())
+	if busy, idle := returned(true, 8), returned(false, 32); busy == 0 || idle < span/4 {
+		t.Errorf("of %d bytes, %d came back while busy, and %d after that", span/2, busy, idle)
+	}
+	if !bytes.Equal(storetest.Content(t, s), data) {
+		t.Error("the trims have changed the content")
+	}
+	must(t, s.Close())
 }
 
 // writeRandom writes data at random places, so many times, 16 at once.

@@ -5,18 +5,26 @@ package dmu
 // #include "shim.h"
 import "C"
 
-import "time"
+import (
+	"math"
+	"runtime"
+	"time"
+)
 
 // trimInterval is the time between two trims. Each one covers one metaslab, of which an
 // extent has 16 to 200. Only tests change it.
 var trimInterval = time.Second
+
+// busyTrims is how many small ranges one trim gives back while the store is in use. Reads and
+// writes wait for each one: the file system locks the file, and may wait for the disk.
+const busyTrims = 8
 
 // trim gives free space back to the extent's file system, one metaslab at a time.
 func (s *Store) trim() {
 	s.watcher.Go(func() { // owned by s, ended by Close
 		tick := time.NewTicker(trimInterval)
 		defer tick.Stop()
-		var next C.uint64_t
+		var uses uint64
 		for {
 			select {
 			case <-s.stop:
@@ -24,11 +32,18 @@ func (s *Store) trim() {
 			case <-s.suspended:
 				return
 			case <-tick.C:
-				s.guarded(func() C.int {
-					C.cask_trim(s.vol, &next)
-					return 0
-				})
 			}
+			before := uses
+			uses = s.uses.Load()
+			s.trimNext(uses != before)
 		}
 	})
+}
+
+func (s *Store) trimNext(busy bool) {
+	call := C.cask_call{kind: C.CASK_CALL_TRIM, n: math.MaxUint64}
+	if busy {
+		call.n = busyTrims
+	}
+	s.away(call, nil, new(runtime.Pinner))
 }

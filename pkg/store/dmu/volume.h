@@ -136,7 +136,8 @@ struct cask_vol {
 	uint64_t region;		/* see mark_t */
 	uint64_t max_record;		/* bytes of data in one log record */
 	range_tree_t *lost;		/* see lost.c; or NULL */
-	taskq_t *trimmer;		/* see cask_trim */
+	taskq_t *trimmer;		/* see trim_pool */
+	uint64_t next_trim;		/* a metaslab */
 	uint64_t snapshots;		/* temporary ones made so far; atomic */
 	uint64_t rewound;		/* see log_rewind */
 	uint64_t ring[RING_BLOCKS];	/* where its blocks are in the vdev */
@@ -377,6 +378,9 @@ int spill_abandon(cask_vol *v);
 
 /* writeback.c: see CASK_CALL_WRITE_BACK */
 int write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c);
+
+/* pool.c: see CASK_CALL_TRIM */
+void trim_pool(cask_vol *v, uint64_t small);
 
 /* replay.c */
 int log_replay(cask_vol *v);

@@ -5,8 +5,10 @@ package dmu_test
 import (
 	"bytes"
 	"errors"
+	"math/rand"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
@@ -56,6 +58,29 @@ func TestGrow(t *testing.T) {
 	}
 	if _, err := dmu.Open(o); !errors.Is(err, store.ErrTruncated) {
 		t.Errorf("open of an extent cut to its size before: %v, want store.ErrTruncated", err)
+	}
+}
+
+// ZFS stops all I/O to grow a pool, and waits for what is under way. A read that has got its
+// indirect block must not wait for that with the answers of other reads in its hands.
+func TestGrowBesideReads(t *testing.T) {
+	for name, memory := range map[string]uint64{"small cache": dmu.DefaultMemory, "large cache": 2 * dmu.DefaultMemory} {
+		t.Run(name, func(t *testing.T) {
+			alone(t)
+			const groups, apart = 1024, 512 << 10
+			o := extent(t, groups*apart)
+			o.Memory = memory
+			s, data := create(t, o), random(8192)
+			for i := range uint64(groups) {
+				mustApply(t, s, writeOp(history.Seq(i+1), i*apart, data))
+			}
+			end := readers(t, 16, func(rng *rand.Rand) error { return s.ReadAt(make([]byte, 4096), uint64(rng.Intn(groups))*apart) })
+			for range 20 {
+				must(t, s.Uncache(), within(t, "grow", time.Minute, s.Grow))
+			}
+			end()
+			must(t, s.Close())
+		})
 	}
 }
 

@@ -63,7 +63,7 @@ void pieces_add(pieces_t *p, uint64_t off, char *data, uint64_t len);
 /* Read or write them past ZFS. stable: as after file_flush. */
 int direct_read(spa_t *spa, const pieces_t *p);
 int direct_write(spa_t *spa, const pieces_t *p, int stable);
-/* Begin a read. then gets arg and an errno, on any thread, and may block. */
+/* Begin a read. then gets arg and an errno, maybe at once, on any thread. */
 void direct_read_start(spa_t *spa, piece_t piece, void (*then)(void *, int),
     void *arg);
 

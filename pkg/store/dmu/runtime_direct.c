@@ -103,12 +103,19 @@ pieces_add(pieces_t *p, uint64_t off, char *data, uint64_t len)
 	p->of[p->n++] = (piece_t){ off, data, len };
 }
 
-/* The extent stays open until leave_extent. NULL: ZFS has given it up. */
+/* NULL: ZFS has given it up. */
+static const extent_t *
+extent_of(spa_t *spa)
+{
+	return (spa->spa_root_vdev->vdev_child[0]->vdev_tsd);
+}
+
+/* The extent stays open until leave_extent. */
 static const extent_t *
 enter_extent(spa_t *spa)
 {
 	spa_config_enter(spa, SCL_ZIO, spa, RW_READER);
-	return (spa->spa_root_vdev->vdev_child[0]->vdev_tsd);
+	return (extent_of(spa));
 }
 
 static void
@@ -148,7 +155,7 @@ read_ended(void *arg)
 	s.then(s.arg, s.error);
 }
 
-/* What follows may block. So it runs where ZFS ends its own reads. */
+/* What follows runs where ZFS ends its own reads: it may begin one of them. */
 static void
 read_done(io_t *io, int error)
 {
@@ -164,13 +171,20 @@ read_done(io_t *io, int error)
 	    read_ended, s, 0, &s->task);
 }
 
+/*
+ * This may run where another read ends, with further ones next in line. ZFS
+ * waits for those when it wants the extent for itself. So this must not wait.
+ */
 void
 direct_read_start(spa_t *spa, piece_t piece, void (*then)(void *, int),
     void *arg)
 {
-	const extent_t *x = enter_extent(spa);
+	if (!spa_config_tryenter(spa, SCL_ZIO, spa, RW_READER)) {
+		then(arg, EAGAIN);
+		return;
+	}
+	const extent_t *x = extent_of(spa);
 	started_t *s = malloc(sizeof (*s));
-
 	VERIFY3P(s, !=, NULL);
 	*s = (started_t){ .spa = spa, .here = io_stays(), .error = ENXIO,
 	    .then = then, .arg = arg };

@@ -38,8 +38,11 @@ func badSectorAt(t *testing.T, path string, at int64, e syscall.Errno) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
 	dmu.SetBadSector(f, at, e)
+	t.Cleanup(func() { // the file of a later test may get the same inode
+		dmu.SetBadSector(f, at, 0)
+		f.Close()
+	})
 }
 
 // TestUnreadableSector: whichever error a disk returns for a sector, one block is damaged, as

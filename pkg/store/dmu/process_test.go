@@ -9,6 +9,7 @@ import (
 	"math/rand"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -321,6 +322,32 @@ func worksWith(t *testing.T, engine string) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Linux counts a thread in io_uring_enter as waiting for a disk, once it has submitted a
+// request. An idle store would fill a processor with iowait.
+func TestIdleIsNoIOWait(t *testing.T) {
+	alone(t)
+	s := create(t, extent(t, 64*mib))
+	entered := func() (n int) {
+		threads, err := filepath.Glob("/proc/self/task/*")
+		must(t, err)
+		for _, dir := range threads {
+			name, _ := os.ReadFile(dir + "/comm") // the kernel's workers seem to be in the call, too
+			call, _ := os.ReadFile(dir + "/syscall")
+			if !bytes.HasPrefix(name, []byte("iou-")) && bytes.HasPrefix(call, fmt.Append(nil, unix.SYS_IO_URING_ENTER, " ")) {
+				n++
+			}
+		}
+		return n
+	}
+	for tries := 0; entered() > 0; tries++ {
+		if tries == 200 {
+			t.Fatal("a thread waits in io_uring_enter")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	must(t, s.Close())
 }
 
 // The process stays within Options.Memory.

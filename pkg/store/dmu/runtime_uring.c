@@ -5,6 +5,7 @@
  */
 #include "runtime_impl.h"
 #include <linux/io_uring.h>
+#include <poll.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 
@@ -31,11 +32,11 @@ uring_used(void)
 }
 
 static int
-enter(unsigned submit, unsigned complete, unsigned flags)
+enter(unsigned submit, unsigned flags)
 {
 	used |= submit > 0;
-	return (syscall(__NR_io_uring_enter, ring.fd, submit, complete, flags,
-	    NULL, 0));
+	return (syscall(__NR_io_uring_enter, ring.fd, submit, 0, flags, NULL,
+	    0));
 }
 
 static int
@@ -108,7 +109,7 @@ submit_all(void)
 	if (!submissions())
 		return;
 	do {
-		done = enter(ENTRIES, 0, 0);
+		done = enter(ENTRIES, 0);
 	} while (done < 0 && (errno == EINTR || errno == EAGAIN ||
 	    errno == EBUSY));
 	VERIFY3S(done, >=, 0);	/* any other error is a bug here */
@@ -122,7 +123,7 @@ put(io_t *io)
 	/* each thread enters the kernel after this, so there is room soon */
 	while (tail - __atomic_load_n(ring.sq_head, __ATOMIC_ACQUIRE) >=
 	    ENTRIES)
-		(void) enter(ENTRIES, 0, 0);
+		(void) enter(ENTRIES, 0);
 	fill(&ring.sqes[tail & *ring.sq_mask], io);
 	__atomic_store_n(ring.sq_tail, tail + 1, __ATOMIC_RELEASE);
 	(void) pthread_mutex_unlock(&ring.submit_lock);
@@ -145,13 +146,21 @@ take_completed(reap_t *out)
 	return (n);
 }
 
+/*
+ * Since Linux 6.5 a wait in io_uring_enter counts as iowait, also when nothing
+ * is under way (current_pending_io). A node would look as if its disks hung.
+ * poll also reports completions that had no room in the ring. Only entering
+ * brings them there (io_uring_poll).
+ */
 static int
 take(reap_t *out, int wait)
 {
+	struct pollfd completions = { ring.fd, POLLIN };
 	int n = take_completed(out);
 
-	if (n == 0 && wait)
-		(void) enter(0, 1, IORING_ENTER_GETEVENTS);
+	if (n == 0 && wait && poll(&completions, 1, -1) > 0 &&
+	    (n = take_completed(out)) == 0)
+		(void) enter(0, IORING_ENTER_GETEVENTS);
 	return (n);
 }
 

@@ -108,22 +108,16 @@ int
 check_parents(cask_vol *v, uint64_t off, uint64_t len)
 {
 	dnode_t *dn = v->dn;
-	uint64_t epb = dn->dn_indblkshift - SPA_BLKPTRSHIFT;
-	uint64_t last = dn->dn_maxblkid >> epb;
+	uint64_t span = CHILDREN * v->block_size;
+	dmu_buf_impl_t *db;
 	int e = 0;
 
 	if (len == 0 || dn->dn_nlevels < 2)
 		return (0);
-	uint64_t b = (off / v->block_size) >> epb;
-	uint64_t end = MIN(((off + len - 1) / v->block_size) >> epb, last);
-	for (; e == 0 && b <= end; b++) {
-		rw_enter(&dn->dn_struct_rwlock, RW_READER);
-		dmu_buf_impl_t *db = dbuf_hold_level(dn, 1, b, FTAG);
-		rw_exit(&dn->dn_struct_rwlock);
-		if (db == NULL)
-			return (EIO);
-		e = dbuf_read(db, NULL, DB_RF_CANFAIL | DB_RF_NOPREFETCH);
-		dbuf_rele(db, FTAG);
+	uint64_t end = MIN((off + len - 1) / span, dn->dn_maxblkid / CHILDREN);
+	for (uint64_t id = off / span; e == 0 && id <= end; id++) {
+		if ((e = indirect_hold(v, 1, id, &db)) == 0)
+			dbuf_rele(db, v);
 	}
 	return (e);
 }

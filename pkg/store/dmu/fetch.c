@@ -61,6 +61,7 @@ void
 fetch_pointer(fetch_t *f, fetched_t *then)
 {
 	blkptr_t children[CHILDREN];
+	int n = f->to == NULL ? 0 : f->blkid % CHILDREN + 1;
 
 	f->then = then;
 	if (BP_IS_HOLE(&f->bp)) {
@@ -68,8 +69,9 @@ fetch_pointer(fetch_t *f, fetched_t *then)
 	} else if (!can_fetch(&f->bp, sizeof (children))) {
 		then(f, ENOTSUP);
 	} else if (parents_get(&f->vol->parents, f->blkid / CHILDREN, &f->bp,
-	    children)) {
-		f->bp = children[f->blkid % CHILDREN];
+	    children, n)) {
+		if (n > 0)
+			f->bp = children[n - 1];
 		then(f, 0);
 	} else {
 		read_raw(f, NULL, parent_arrived);

@@ -54,14 +54,27 @@ block_unpack(const blkptr_t *bp, char *raw, void *to)
 	return (0);
 }
 
+/* Unpacking is a large part of what a small request costs. */
+static int
+unpack_children(const struct kept_parent *k, blkptr_t *children, int n)
+{
+	if (n == 0)
+		return (0);
+	if (BP_GET_COMPRESS(&k->bp) != ZIO_COMPRESS_LZ4)
+		return (block_unpack(&k->bp, k->raw, children));
+	return (lz4_unpack_start(k->raw, BP_GET_PSIZE(&k->bp), children,
+	    n * sizeof (*children)));
+}
+
 int
-parents_get(parents_t *c, uint64_t id, const blkptr_t *bp, blkptr_t *children)
+parents_get(parents_t *c, uint64_t id, const blkptr_t *bp, blkptr_t *children,
+    int n)
 {
 	mutex_enter(&c->lock);
 	struct kept_parent *k = c->slots == NULL ? NULL : &c->slots[id % c->n];
 	int found = k != NULL && k->raw != NULL && BP_EQUAL(&k->bp, bp) &&
 	    ZIO_CHECKSUM_EQUAL(k->bp.blk_cksum, bp->blk_cksum) &&
-	    block_unpack(bp, k->raw, children) == 0;
+	    unpack_children(k, children, n) == 0;
 	mutex_exit(&c->lock);
 	return (found);
 }

@@ -44,6 +44,9 @@ void file_forget_errors(const char *path);
 int file_size(const char *path, uint64_t *size);
 int file_read(const char *path, void *buf, size_t len, uint64_t off);
 
+/* The first n bytes of a block that ZFS has compressed with lz4, or EIO. */
+int lz4_unpack_start(const char *packed, size_t len, void *to, int n);
+
 /* Ranges of a pool's vdev, with their memory. All is aligned to 4096 bytes. */
 #define	PIECES_MAX	128
 

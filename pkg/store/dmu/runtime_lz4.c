@@ -6,7 +6,7 @@
  * and one LZ4 block. Data that looks like noise is not compressed: for
  * encrypted data the attempt would cost more than the rest of a small write.
  */
-#include "zfs.h"
+#include "runtime.h"
 #include <endian.h>
 #include <lz4.h>
 
@@ -56,17 +56,29 @@ lz4_compress_zfs(void *s_start, void *d_start, size_t s_len, size_t d_len,
 	return (n + HEADER);
 }
 
+/* The length of the LZ4 block; 0 when it is not within len bytes. */
+static uint32_t
+block_length(const void *packed, size_t len)
+{
+	uint32_t n;
+
+	memcpy(&n, packed, HEADER);
+	n = be32toh(n);
+	return (n <= len - HEADER ? n : 0);
+}
+
 int
 lz4_decompress_zfs(void *s_start, void *d_start, size_t s_len, size_t d_len,
     int level)
 {
-	uint32_t n;
-
 	(void) level;
-	memcpy(&n, s_start, HEADER);
-	n = be32toh(n);
-	if (n + HEADER > s_len)
-		return (1);
-	return (LZ4_decompress_safe((char *)s_start + HEADER, d_start, n,
-	    d_len) < 0);
+	return (LZ4_decompress_safe((char *)s_start + HEADER, d_start,
+	    block_length(s_start, s_len), d_len) < 0);
+}
+
+int
+lz4_unpack_start(const char *packed, size_t len, void *to, int n)
+{
+	return (LZ4_decompress_safe_partial(packed + HEADER, to,
+	    block_length(packed, len), n, n) == n ? 0 : EIO);
 }

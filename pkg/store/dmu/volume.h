@@ -305,9 +305,12 @@ void ring_name_key(cask_vol *v, uint64_t key, dmu_tx_t *tx);
 void parents_drop(parents_t *c);
 void parents_keep(parents_t *c, uint64_t id, const blkptr_t *bp,
     const char *raw);
-/* Returns 0 when the cache does not have it. */
+/*
+ * Get its first n children; there is room for all. Returns 0 when the cache
+ * does not have it.
+ */
 int parents_get(parents_t *c, uint64_t id, const blkptr_t *bp,
-    blkptr_t *children);
+    blkptr_t *children, int n);
 int block_unpack(const blkptr_t *bp, char *raw, void *to);
 
 /* fetch.c: then is called once, maybe at once, maybe on another thread. */
@@ -326,7 +329,10 @@ struct fetch {
 
 /* Is this an ordinary block of that size? */
 int can_fetch(const blkptr_t *bp, uint64_t size);
-/* f->bp points to the record's parent. Make it point to the record. */
+/*
+ * f->bp points to the record's parent. Make it point to the record. Without
+ * f->to, only see that the parent can be read.
+ */
 void fetch_pointer(fetch_t *f, fetched_t *then);
 /* f->bp points to the record. Read its part. */
 void fetch_record(fetch_t *f, fetched_t *then);

@@ -91,7 +91,7 @@ read_parent(cask_vol *v, parent_t *p, blkptr_t *children)
 	if (e != 0)
 		return (e);
 	p->old = indirect_child(p->above, p->id);
-	if (parents_get(&v->parents, p->id, &p->old, children) ||
+	if (parents_get(&v->parents, p->id, &p->old, children, CHILDREN) ||
 	    (e = indirect_hold(v, 1, p->id, &db)) != 0)
 		return (e);
 	memcpy(children, db->db.db_data, CHILDREN * sizeof (*children));

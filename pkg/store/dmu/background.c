@@ -35,6 +35,8 @@ perform(background_t *b)
 	case CASK_CALL_SPILL:
 		return (spill_records(b->vol, (const record_t *)b->words,
 		    c->n));
+	case CASK_CALL_FLUSH_SPILLS:
+		return (spill_flush(b->vol));
 	case CASK_CALL_WRITE_BACK:
 		return (write_back_table(b->vol, b->words, c));
 	case CASK_CALL_TRIM:
@@ -49,14 +51,8 @@ perform(background_t *b)
 static void
 run(void *arg)
 {
-	static __thread int later;
 	background_t *b = arg;
 
-	/* the threads that acknowledge the next operations go first */
-	if (!later) {
-		later = 1;
-		(void) nice(5);
-	}
 	b->away.answer = perform(b);
 	away_end(&b->away);
 }

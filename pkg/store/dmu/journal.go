@@ -102,13 +102,24 @@ func (b behind) Append(p []byte, off int) error {
 // CanWait implements journal.Pool.
 func (b behind) CanWait() bool { return C.cask_can_wait(b.s.vol) != 0 }
 
-// Spill implements journal.Pool.
+// Spill implements journal.Pool. The disk flushes the records in the background. Otherwise they
+// would pile up in its cache, and all requests would wait for one long flush.
 func (b behind) Spill(records []journal.Record) error {
-	return b.write(C.cask_call{kind: C.CASK_CALL_SPILL}, records)
+	err := b.write(C.cask_call{kind: C.CASK_CALL_SPILL}, records)
+	if err == nil && b.s.flushing.TryLock() {
+		go func() { // WriteBack waits for it; an error suspends the pool
+			defer b.s.flushing.Unlock()
+			b.s.away(C.cask_call{kind: C.CASK_CALL_FLUSH_SPILLS}, nil, new(runtime.Pinner))
+		}()
+	}
+	return err
 }
 
-// WriteBack implements journal.Pool.
+// WriteBack implements journal.Pool. The kernel reports a lost write to one flush only, so that
+// of the spills must have ended before the pool points to them.
 func (b behind) WriteBack(w journal.WriteBack) error {
+	b.s.flushing.Lock()
+	defer b.s.flushing.Unlock()
 	return b.write(C.cask_call{kind: C.CASK_CALL_WRITE_BACK, seq: C.uint64_t(w.Mark.Seq), tainted: C._Bool(w.Mark.Tainted), key: C.uint64_t(w.Key)}, w.Records)
 }
 

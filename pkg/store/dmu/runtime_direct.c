@@ -16,26 +16,29 @@ typedef struct {
 
 typedef struct {
 	io_t io;
-	struct iovec iov;
 	transfer_t *of;
 } direct_io_t;
 
-static direct_io_t *
-describe(direct_io_t *d, const extent_t *x, io_t kind, piece_t piece)
+/* A request like kind from off on. iov has room for its parts. */
+static io_t
+begin_request(const extent_t *x, io_t kind, uint64_t off, struct iovec *iov)
 {
-	d->io = kind;
-	d->iov = (struct iovec){ piece.data, piece.len };
-	d->io.fd = x->fd;
-	d->io.vhost = x->vhost;
-	d->io.off = VDEV_LABEL_START_SIZE + piece.off;
-	d->io.len = piece.len;
-	d->io.iov = &d->iov;
-	d->io.parts = 1;
-	return (d);
+	kind.fd = x->fd;
+	kind.vhost = x->vhost;
+	kind.off = VDEV_LABEL_START_SIZE + off;
+	kind.iov = iov;
+	return (kind);
 }
 
 static void
-piece_done(io_t *io, int error)
+add_part(io_t *io, piece_t piece)
+{
+	io->iov[io->parts++] = (struct iovec){ piece.data, piece.len };
+	io->len += piece.len;
+}
+
+static void
+request_done(io_t *io, int error)
 {
 	transfer_t *t = ((direct_io_t *)io)->of;
 
@@ -51,35 +54,46 @@ piece_done(io_t *io, int error)
 }
 
 static void
-start_piece(direct_io_t *d, int alone)
+start_request(io_t *io, int alone)
 {
-	undo_begin(&d->io);
-	int e = fault_call(&d->io);
+	undo_begin(io);
+	int e = fault_call(io);
 	if (e == 0)
-		e = fault_sector(&d->io);
+		e = fault_sector(io);
 	if (e != 0)
-		d->io.done(&d->io, e);
+		io->done(io, e);
 	else if (alone)
-		io_here(&d->io);
+		io_here(io);
 	else
-		io_submit(&d->io);
+		io_submit(io);
 }
 
-/* Do all pieces at once, each like kind, and wait for them. */
+/*
+ * Do all pieces at once, each like kind, and wait for them. Those that follow
+ * each other on the disk are one request.
+ */
 static int
 transfer_pieces(const extent_t *x, io_t kind, const pieces_t *p)
 {
-	transfer_t t = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER,
-	    p->n, 0 };
-	direct_io_t *all = calloc(p->n + 1, sizeof (*all));
+	transfer_t t = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER };
+	direct_io_t *all = malloc((p->n + 1) * sizeof (*all));
+	struct iovec iov[PIECES_MAX];
+	int n = 0;
 
 	VERIFY3P(all, !=, NULL);
-	kind.done = piece_done;
-	io_gather();
+	kind.done = request_done;
 	for (int i = 0; i < p->n; i++) {
-		all[i].of = &t;
-		start_piece(describe(&all[i], x, kind, p->of[i]), p->n == 1);
+		const piece_t *at = &p->of[i];
+		if (i == 0 || at[-1].off + at[-1].len != at->off) {
+			all[n++] = (direct_io_t){
+			    begin_request(x, kind, at->off, &iov[i]), &t };
+		}
+		add_part(&all[n - 1].io, *at);
 	}
+	t.left = n;
+	io_gather();
+	for (int i = 0; i < n; i++)
+		start_request(&all[i].io, n == 1);
 	io_release();
 	(void) pthread_mutex_lock(&t.lock);
 	while (t.left > 0)
@@ -136,7 +150,8 @@ direct_read(spa_t *spa, const pieces_t *p)
 }
 
 typedef struct {
-	direct_io_t direct;
+	io_t io;
+	struct iovec iov;
 	spa_t *spa;
 	int here;		/* the caller's thread does all of it */
 	int error;
@@ -192,8 +207,10 @@ direct_read_start(spa_t *spa, piece_t piece, void (*then)(void *, int),
 		read_ended(s);
 		return;
 	}
-	start_piece(describe(&s->direct, x,
-	    (io_t){ .kind = IO_READ, .done = read_done }, piece), s->here);
+	s->io = begin_request(x, (io_t){ .kind = IO_READ, .done = read_done },
+	    piece.off, &s->iov);
+	add_part(&s->io, piece);
+	start_request(&s->io, s->here);
 }
 
 /* One write to a file can be stable by itself. With FUA it needs no flush. */

@@ -219,6 +219,7 @@ void cask_journal_failed(cask_vol *v);
 #define	CASK_CALL_REDO		4	/* the journal, after a crash */
 #define	CASK_CALL_SPILL		5	/* as journal.Pool.Spill */
 #define	CASK_CALL_TRIM		6	/* trim_next, with n small ranges */
+#define	CASK_CALL_FLUSH_SPILLS	7	/* the disk makes them stable */
 
 typedef struct {
 	int kind;

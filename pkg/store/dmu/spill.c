@@ -66,6 +66,14 @@ spill_records(cask_vol *v, const record_t *r, uint64_t n)
 	return (e == 0 ? 0 : spill_abandon(v));
 }
 
+int
+spill_flush(cask_vol *v)
+{
+	int e = direct_write(v->spa, &(pieces_t){ 0 }, 1);
+
+	return (e == 0 ? 0 : spill_abandon(v));
+}
+
 dmu_tx_t *
 spill_end(cask_vol *v)
 {

@@ -173,3 +173,47 @@ func TestSpillsInSmallPool(t *testing.T) {
 	}
 	must(t, s.Close())
 }
+
+// spillMore writes until n more tables are spilled, or a write fails.
+func spillMore(s *dmu.Store, n uint64) (err error) {
+	for i := uint64(0); i < 4*n && err == nil; i++ {
+		err = s.Apply([]store.Op{writeOp(s.Info().Mark+1, i%16*smallTable/4, random(smallTable/4))})
+	}
+	return err
+}
+
+// Spills do not pile up in the disk's cache.
+func TestSpillsAreFlushed(t *testing.T) {
+	alone(t)
+	dmu.SetWatchInterval(time.Hour)
+	s, _ := spilling(t, storetest.Size)
+	for range 10 { // ZFS may want its TXG at any time, which flushes, too
+		spilled(t, s, 4*mib, randomRecord)
+		txg, before := s.TXG(), dmu.IOCounts().Flushes
+		for i := 0; i < 100 && dmu.IOCounts().Flushes == before; i++ {
+			must(t, spillMore(s, 1))
+			time.Sleep(5 * time.Millisecond)
+		}
+		if dmu.IOCounts().Flushes > before && s.TXG() == txg && s.Spilled() > 0 {
+			must(t, s.Close())
+			return
+		}
+	}
+	t.Error("only write-backs flush the disk")
+}
+
+// A flush of spills fails, and later flushes work. The records may be lost, so that ends the store.
+func TestFlushOfSpillsFails(t *testing.T) {
+	alone(t)
+	s, _ := spilling(t, storetest.Size)
+	spilled(t, s, 4*mib, randomRecord)
+	dmu.SetFaults(dmu.FaultFlushes)
+	for i := 0; i < 300 && spillMore(s, 1) == nil; i++ {
+		time.Sleep(5 * time.Millisecond)
+	}
+	dmu.SetFaults(0)
+	if err := s.Flush(); !errors.Is(err, store.ErrSuspended) || !errors.Is(err, store.ErrIO) {
+		t.Fatalf("a flush: %v", err)
+	}
+	ends()
+}

@@ -67,8 +67,9 @@ type Store struct {
 	size   uint64 // bytes
 
 	journal     *journal.Journal
-	journaled   bool      // the journal gets writes
-	bypassUntil time.Time // but not before this; only Apply uses it
+	flushing    sync.Mutex // held while the disk flushes spills
+	journaled   bool       // the journal gets writes
+	bypassUntil time.Time  // but not before this; only Apply uses it
 
 	snaps snapshots
 	keep  keeping

@@ -363,20 +363,25 @@ typedef struct {
 	uint64_t txg;
 	uint64_t size;		/* of a block */
 	zio_prop_t how;
-	char *stage;		/* data that is placed and not written */
+	pieces_t pieces;	/* placed and not written */
+	char *stage;		/* has those that are not the caller's */
 	uint64_t staged;	/* bytes */
-	pieces_t pieces;	/* of stage */
 	int error;		/* the first one */
 } writer_t;
 
 void writer_begin(writer_t *w, cask_vol *v, int level, uint64_t txg);
-/* Returns the block as it is on the disk, until the next call; or NULL. */
+/*
+ * The data of a record must be aligned, and stay until writer_end. Returns a
+ * parent as it is on the disk, until the next call; or NULL.
+ */
 const char *writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp);
 /* All is written when it returns 0. */
 int writer_end(writer_t *w);
 
 /* spill.c: see CASK_CALL_SPILL */
 int spill_records(cask_vol *v, const record_t *r, uint64_t n);
+/* See CASK_CALL_FLUSH_SPILLS. Any thread may call it, beside a spill. */
+int spill_flush(cask_vol *v);
 /* The caller commits the transaction, or calls spill_abandon. */
 dmu_tx_t *spill_end(cask_vol *v);
 /* Suspend the pool. Returns CASK_SUSPENDED. */

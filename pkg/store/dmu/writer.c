@@ -11,7 +11,7 @@
 #include <sys/abd.h>
 #include <zfs_fletcher.h>
 
-#define	STAGE_BYTES	(PIECES_MAX * 4096)	/* written at once */
+#define	STAGE_BYTES	(PIECES_MAX * 4096)
 
 void
 writer_begin(writer_t *w, cask_vol *v, int level, uint64_t txg)
@@ -24,19 +24,19 @@ writer_begin(writer_t *w, cask_vol *v, int level, uint64_t txg)
 }
 
 static void
-write_stage(writer_t *w)
+write_pieces(writer_t *w)
 {
-	if (w->error == 0 && w->staged > 0)
+	if (w->error == 0 && w->pieces.n > 0)
 		w->error = direct_write(w->vol->spa, &w->pieces, 0);
 	w->staged = w->pieces.n = 0;
 }
 
-/* Find a place for the next size bytes of the stage, and describe it. */
+/* Find a place for a block, and describe it. */
 static int
-place(writer_t *w, uint64_t size, enum zio_compress compress, blkptr_t *bp)
+place(writer_t *w, char *data, uint64_t size, enum zio_compress compress,
+    blkptr_t *bp)
 {
 	spa_t *spa = w->vol->spa;
-	char *data = w->stage + w->staged;
 	zio_alloc_list_t trace;
 
 	metaslab_trace_init(&trace);
@@ -54,7 +54,6 @@ place(writer_t *w, uint64_t size, enum zio_compress compress, blkptr_t *bp)
 	BP_SET_BYTEORDER(bp, ZFS_HOST_BYTEORDER);
 	fletcher_4_native(data, size, NULL, &bp->blk_cksum);
 	pieces_add(&w->pieces, DVA_GET_OFFSET(&bp->blk_dva[0]), data, size);
-	w->staged += size;
 	return (0);
 }
 
@@ -79,12 +78,19 @@ stage_block(writer_t *w, abd_t *data, blkptr_t *bp)
 	if (size <= BPE_PAYLOAD_SIZE && how->zp_level == 0)
 		return (0);	/* it fits into its pointer */
 	uint64_t rounded = P2ROUNDUP(size, spa->spa_min_alloc);
-	if (rounded >= whole) {
-		abd_copy_to_buf(to, data, whole);
-		return (place(w, whole, ZIO_COMPRESS_OFF, bp) == 0);
+	if (rounded >= whole && how->zp_level == 0) {	/* without a copy */
+		return (place(w, abd_to_buf(data), whole, ZIO_COMPRESS_OFF,
+		    bp) == 0);
 	}
-	memset(to + size, 0, rounded - size);
-	return (place(w, rounded, how->zp_compress, bp) == 0);
+	if (rounded >= whole)
+		abd_copy_to_buf(to, data, whole);
+	else
+		memset(to + size, 0, rounded - size);
+	if (place(w, to, rounded,
+	    rounded < whole ? how->zp_compress : ZIO_COMPRESS_OFF, bp) != 0)
+		return (0);
+	w->staged += rounded;
+	return (1);
 }
 
 /* The rare cases are left to ZFS, as in dmu_sync_late_arrival. */
@@ -95,7 +101,7 @@ writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp)
 	zbookmark_phys_t zb;
 
 	if (w->staged + w->size > STAGE_BYTES || w->pieces.n == PIECES_MAX)
-		write_stage(w);
+		write_pieces(w);
 	abd_t *abd = abd_get_from_buf(data, w->size);
 	uint64_t before = w->staged;
 	BP_ZERO(bp);
@@ -114,7 +120,7 @@ writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp)
 int
 writer_end(writer_t *w)
 {
-	write_stage(w);
+	write_pieces(w);
 	free(w->stage);
 	return (w->error);
 }

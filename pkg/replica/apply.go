@@ -20,36 +20,47 @@ import (
 // its acknowledgement is on the way. When the store fails to apply a pending operation,
 // the replica has lost acknowledged writes: it fails, and is suspect after its restart.
 
-// The limits of what is pending, without the batch that is being applied. Larger batches
-// would not be cheaper, and requests that need an up-to-date store would wait longer.
+// Limits, as weights. Larger batches would not be cheaper. What is pending, without the batch
+// that is being applied, bridges the time in which a disk flushes and takes nothing else. With
+// more, requests that need an up-to-date store would wait longer.
 const (
-	maxPending      = 64
-	maxPendingBytes = 256 << 10
+	batchWeight   = 256 << 10
+	pendingWeight = 2 << 20
 )
+
+// weight estimates the store's work for op, in bytes of a large write.
+func weight(op *store.Op) int {
+	if op.Kind == store.Unmap {
+		return 16 << 10
+	}
+	return max(len(op.Data), 4<<10)
+}
 
 // pending has the operations that were acknowledged and not applied.
 type pending struct {
 	applying sync.Mutex // held by the goroutine that applies
 
 	// Guarded by Core.mu.
-	ms    []replication.Message
-	ops   []store.Op // of ms
-	bytes int
-	err   error // of the store: it will never apply what is pending
+	ms     []replication.Message
+	ops    []store.Op // of ms
+	weight int        // of ops
+	err    error      // of the store: it will never apply what is pending
 
 	flushed bool // a flush came after the last operation
+
+	batchEnded chan struct{} // is closed after the next batch; nil: no one waits for that
 }
 
-// addPending makes as many of ms pending as the limits allow, and returns their number.
+// addPending makes as many of ms pending as the limit allows, and returns their number.
 // The first one is always allowed.
 func (c *Core) addPending(ms []replication.Message, ops []store.Op) (n int) {
 	c.mu.Lock()
 	p := &c.pending
 	first, flushed := len(p.ms) == 0, p.flushed
 	p.flushed = false
-	for n < len(ms) && (len(p.ms) == 0 || len(p.ms) < maxPending && p.bytes+len(ops[n].Data) <= maxPendingBytes) {
+	for n < len(ms) && (len(p.ms) == 0 || p.weight+weight(&ops[n]) <= pendingWeight) {
 		p.ms, p.ops = append(p.ms, ms[n]), append(p.ops, ops[n])
-		p.bytes += len(ops[n].Data)
+		p.weight += weight(&ops[n])
 		c.latest = ops[n].Seq
 		n++
 	}
@@ -60,16 +71,35 @@ func (c *Core) addPending(ms []replication.Message, ops []store.Op) (n int) {
 	return n
 }
 
+// takeBatch removes the oldest operations, and returns them. Core.mu is held.
+func (p *pending) takeBatch() ([]replication.Message, []store.Op) {
+	n, taken := 0, 0
+	for ; n < len(p.ops) && taken < batchWeight; n++ {
+		taken += weight(&p.ops[n])
+	}
+	ms, ops := p.ms[:n], p.ops[:n]
+	if p.ms, p.ops, p.weight = p.ms[n:], p.ops[n:], p.weight-taken; len(p.ms) == 0 {
+		p.ms, p.ops = nil, nil // or they would keep the data of the batch
+	}
+	return ms, ops
+}
+
 // CatchUp has the store apply what is pending. It may be called on any goroutine.
 func (c *Core) CatchUp() {
+	for c.applyOldest() {
+	}
+}
+
+// applyOldest has the store apply one batch. It reports whether that has left some operations.
+func (c *Core) applyOldest() (left bool) {
 	c.pending.applying.Lock()
 	defer c.pending.applying.Unlock()
 	c.mu.Lock()
-	ms, ops, err := c.pending.ms, c.pending.ops, c.pending.err
-	c.pending.ms, c.pending.ops, c.pending.bytes = nil, nil, 0
+	ms, ops := c.pending.takeBatch()
+	left, err := len(c.pending.ms) > 0, c.pending.err
 	c.mu.Unlock()
 	if len(ms) == 0 || err != nil {
-		return
+		return left
 	}
 	if _, err := c.applyBatch(ms, ops); err != nil {
 		err = fmt.Errorf("apply operations %d to %d, which were acknowledged: %w", ms[0].Seq, ms[len(ms)-1].Seq, err)
@@ -78,6 +108,28 @@ func (c *Core) CatchUp() {
 		c.mu.Unlock()
 		c.failLater(err)
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := &c.pending; p.batchEnded != nil {
+		close(p.batchEnded)
+		p.batchEnded = nil
+	}
+	return left
+}
+
+// behind returns nil unless more than two batches are pending. Then it returns a channel that
+// is closed when the store has applied one.
+func (c *Core) behind() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &c.pending
+	if p.weight <= 2*batchWeight {
+		return nil
+	}
+	if p.batchEnded == nil {
+		p.batchEnded = make(chan struct{})
+	}
+	return p.batchEnded
 }
 
 // applyPending is CatchUp for a request that needs an up-to-date store. If the store has

@@ -102,35 +102,74 @@ func TestNothingIsPending(t *testing.T) {
 	}
 }
 
+// So many writes of 4 KiB may be pending, and are one batch.
+const (
+	maxPending = pendingWeight / 4096
+	oneBatch   = batchWeight / 4096
+)
+
+// Beyond the limit, an operation waits only until there is room for it.
 func TestAheadIsBounded(t *testing.T) {
-	d := &disk{}
-	r, _ := withPending(t, d, maxPending)
-	r.must(1, replication.Applied, apply(1, maxPending+1, 1))
-	if mark := d.s.Info().Mark; mark != maxPending {
-		t.Errorf("beyond the bound the store is at %d, want %d", mark, maxPending)
-	}
-	large := apply(1, maxPending+2, 2)
-	large.Extent, large.Bufs = block.Extent{Len: maxPendingBytes}, [][]byte{make([]byte, maxPendingBytes)}
-	r.must(1, replication.Applied, large)
-	if mark := d.s.Info().Mark; mark != maxPending+1 {
-		t.Errorf("beyond the bytes the store is at %d, want %d", mark, maxPending+1)
+	large, unmap := apply(1, maxPending+1, 2), apply(1, maxPending-2, 0)
+	large.Extent, large.Bufs = block.Extent{Len: batchWeight + 512}, [][]byte{make([]byte, batchWeight+512)}
+	unmap.Kind, unmap.Bufs = uint8(store.Unmap), nil
+	for name, c := range map[string]struct {
+		next replication.Message
+		want history.Seq
+	}{
+		"the last that fits":             {apply(1, maxPending, 1), 0},
+		"one more":                       {apply(1, maxPending+1, 1), oneBatch},
+		"larger than a batch":            {large, 2 * oneBatch},
+		"an unmap weighs as four writes": {unmap, oneBatch},
+	} {
+		d := &disk{}
+		r, _ := withPending(t, d, c.next.Seq-1)
+		r.must(1, replication.Applied, c.next)
+		if mark := d.s.Info().Mark; mark != c.want {
+			t.Errorf("%s: the store is at %d, want %d", name, mark, c.want)
+		}
+		if r.CatchUp(); d.s.Info().Mark != c.next.Seq {
+			t.Errorf("%s: the store has caught up to %d of %d", name, d.s.Info().Mark, c.next.Seq)
+		}
 	}
 }
 
-// TestRunIsBounded: a batch beyond the limits is split.
+// A host is slowed down only while the store is behind, and until its next batch.
+func TestBehind(t *testing.T) {
+	r, _ := withPending(t, &disk{}, 2*oneBatch)
+	if r.behind() != nil {
+		t.Fatal("behind with two batches")
+	}
+	r.must(1, replication.Applied, apply(1, 2*oneBatch+1, 1))
+	batchEnded := r.behind()
+	for _, want := range []bool{false, true} {
+		ended := true
+		select {
+		case <-batchEnded:
+		default:
+			ended = false
+		}
+		if ended != want {
+			t.Errorf("a batch has ended: %v, want %v", ended, want)
+		}
+		r.applyOldest()
+	}
+}
+
+// TestRunIsBounded: a run beyond the limit is split.
 func TestRunIsBounded(t *testing.T) {
 	d := &disk{}
-	r, _ := withPending(t, d, 0)
+	r, _ := withPending(t, d, maxPending)
 	var run []replication.Message
-	for s := history.Seq(1); s <= 2*maxPending+1; s++ {
-		run = append(run, apply(1, s, byte(s)))
+	for s := history.Seq(1); s <= 2*oneBatch+1; s++ {
+		run = append(run, apply(1, maxPending+s, byte(s)))
 	}
 	got, ok := r.say(1, run...)
-	if !ok || len(got) != 3 || got[2].Seq != 2*maxPending+1 {
+	if !ok || len(got) != 3 || got[2].Seq != maxPending+2*oneBatch+1 {
 		t.Errorf("answered by %v", got)
 	}
-	if mark := d.s.Info().Mark; mark != 2*maxPending {
-		t.Errorf("the store is at %d, want %d", mark, 2*maxPending)
+	if mark := d.s.Info().Mark; mark != 3*oneBatch {
+		t.Errorf("the store is at %d, want %d", mark, 3*oneBatch)
 	}
 }
 

@@ -69,7 +69,7 @@ func hello(e history.Epoch) replication.Message {
 
 func apply(e history.Epoch, seq history.Seq, fill byte) replication.Message {
 	return replication.Message{Type: replication.Apply, Epoch: e, Seq: seq, Kind: uint8(store.Write),
-		Extent: block.Extent{Off: 4096 * uint64(seq), Len: 4096}, Bufs: [][]byte{bytes.Repeat([]byte{fill}, 4096)}}
+		Extent: block.Extent{Off: 4096 * uint64(seq%256), Len: 4096}, Bufs: [][]byte{bytes.Repeat([]byte{fill}, 4096)}}
 }
 
 // member returns a replica that is a member of epoch 1 with n operations.

@@ -15,7 +15,7 @@
 //	Core.ackEarly      write.go   makes the write pending and acknowledges it
 //	write              server.go  sends the acknowledgement
 //	Server.catchUp     server.go  up to 3 ms later, or at once after a flush:
-//	Core.CatchUp       apply.go   takes all pending writes
+//	Core.CatchUp       apply.go   takes the pending writes, in batches
 //	Core.applyToStore  apply.go   has the store apply them
 //
 // # Concurrency

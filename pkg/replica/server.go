@@ -244,6 +244,21 @@ func (s *Server) work(id ConnID, in, out *queue) {
 			in.close()
 			return
 		}
+		s.slowDown()
+	}
+}
+
+// slowStep is the longest wait of slowDown.
+const slowStep = 4 * time.Millisecond
+
+// slowDown keeps a host from writing faster than the store. What may be pending would always be
+// full then, and could not bridge a pause of the disk.
+func (s *Server) slowDown() {
+	if batchEnded := s.core.behind(); batchEnded != nil {
+		select {
+		case <-batchEnded:
+		case <-time.After(slowStep):
+		}
 	}
 }
 

@@ -121,7 +121,7 @@ func (c *Core) fits(op store.Op) bool {
 }
 
 // ackEarly makes operations pending and acknowledges them. When there are too many, it
-// first has the store apply what is pending. It returns false when the store has failed.
+// first has the store apply the oldest ones. It returns false when the store has failed.
 func (c *Core) ackEarly(ms []replication.Message, ops []store.Op, reply Reply) bool {
 	for len(ms) > 0 {
 		n := c.addPending(ms, ops)
@@ -130,7 +130,7 @@ func (c *Core) ackEarly(ms []replication.Message, ops []store.Op, reply Reply) b
 			ms, ops = ms[n:], ops[n:]
 			continue
 		}
-		c.CatchUp()
+		c.applyOldest()
 		if c.checkPending(); c.rec.Membership == replication.Failed {
 			reply(c.state())
 			return false

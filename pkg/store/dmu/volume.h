@@ -380,7 +380,7 @@ int writer_end(writer_t *w);
 
 /* spill.c: see CASK_CALL_SPILL */
 int spill_records(cask_vol *v, const record_t *r, uint64_t n);
-/* See CASK_CALL_FLUSH_SPILLS. Any thread may call it, beside a spill. */
+/* See CASK_CALL_FLUSH_SPILLS. It may run during a spill. */
 int spill_flush(cask_vol *v);
 /* The caller commits the transaction, or calls spill_abandon. */
 dmu_tx_t *spill_end(cask_vol *v);

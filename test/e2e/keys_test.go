@@ -31,13 +31,8 @@ func TestHostWithoutKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, keys := range map[string]dhchap.Secrets{"none": {}, "other ones": made} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		d, err := host.Attach(ctx, host.Config{Addr: addr, SubsystemNQN: publishcontext.VolumeNQN(v), HostNQN: publishcontext.HostNQN(node, id),
+		err := refusal(t, host.Config{Addr: addr, SubsystemNQN: publishcontext.VolumeNQN(v), HostNQN: publishcontext.HostNQN(node, id),
 			HostID: nvme.UUID{1}, Secrets: keys})
-		cancel()
-		if err == nil {
-			_ = d.Close()
-		}
 		if !errors.Is(err, dhchap.ErrFailed) {
 			t.Errorf("with keys %s: %v", name, err)
 		}
@@ -52,6 +47,25 @@ func TestHostWithoutKeys(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// refusal returns why a host cannot attach. Attach tries until its time is over. On a busy
+// cluster not even one try may end within a short time.
+func refusal(t *testing.T, cfg host.Config) (err error) {
+	for _, patience := range []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second} {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		var d *host.Device
+		d, err = host.Attach(ctx, cfg)
+		cancel()
+		if err == nil {
+			_ = d.Close()
+			return nil
+		}
+		if errors.Is(err, dhchap.ErrFailed) {
+			break
+		}
+	}
+	return err
 }
 
 // forwarded is a local address of the volume's target, as who has got into the

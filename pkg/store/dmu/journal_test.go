@@ -107,12 +107,17 @@ func TestDamagedJournal(t *testing.T) {
 	}
 }
 
-// ringStart is where the only half of the ring that is in use begins in the extent.
+// ringStart is where the only half of the ring that is in use begins in the extent. That is its
+// opening, which has no entries. Later appends may come first: ZFS puts blocks in any order.
 func ringStart(t *testing.T, o dmu.Options) int64 {
 	t.Helper()
 	b, err := os.ReadFile(o.Path)
 	must(t, err)
-	return int64(bytes.Index(b, []byte("CASKJRNL")))
+	opening := []byte("CASKJRNL\x01\x00\x00\x00\x00\x00\x00\x00")
+	if n := bytes.Count(b, opening); n != 1 {
+		t.Fatalf("the extent has %d openings, want 1", n)
+	}
+	return int64(bytes.Index(b, opening))
 }
 
 func TestTornJournal(t *testing.T) {

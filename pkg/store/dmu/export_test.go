@@ -19,6 +19,8 @@ const (
 	FaultLooks   = faultLooks
 	FaultQuota   = faultQuota
 	FaultData    = faultData
+
+	FaultOneFlush = faultOneFlush
 )
 
 var (

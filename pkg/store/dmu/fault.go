@@ -20,6 +20,8 @@ const (
 	faultLooks   = 32  // reads pause between their looks at a block
 	faultQuota   = 64  // writes of data with EDQUOT
 	faultData    = 128 // writes of data with EIO
+
+	faultOneFlush = 256 // the next flush fails after two seconds; all faults end with it
 )
 
 // setFaults is for tests. From now on, calls on the files of all extents fail, most of them

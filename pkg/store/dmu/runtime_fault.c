@@ -5,7 +5,8 @@
 #include <sys/stat.h>
 
 enum { FAULT_WRITE = 1, FAULT_READ = 2, FAULT_FLUSH = 4, FAULT_FULL = 8,
-	FAULT_TRIM = 16, FAULT_LOOK = 32, FAULT_QUOTA = 64, FAULT_DATA = 128 };
+	FAULT_TRIM = 16, FAULT_LOOK = 32, FAULT_QUOTA = 64, FAULT_DATA = 128,
+	FAULT_ONE_FLUSH = 256 };
 
 static volatile int fault;
 
@@ -79,6 +80,11 @@ fault_call(const io_t *io)
 			return (EDQUOT);
 		if (now(FAULT_DATA))
 			return (EIO);
+	}
+	if (io->kind == IO_FLUSH && now(FAULT_ONE_FLUSH) &&
+	    __atomic_exchange_n(&fault, 0, __ATOMIC_SEQ_CST) != 0) {
+		(void) sleep(2);
+		return (EIO);
 	}
 	return (now(bit[io->kind]) ? EIO : 0);
 }

@@ -28,17 +28,23 @@ func spilling(t *testing.T, size uint64) (*dmu.Store, dmu.Options) {
 	return create(t, o), o
 }
 
-// spilled applies a write, and then so many at the start of the volume that it has left both
-// tables. It tries again if the pool has got it: ZFS may want its TXG at any time.
+// fillTables writes three tables at the start of the volume. Earlier writes leave both tables.
+func fillTables(s *dmu.Store) (err error) {
+	for i := uint64(0); i < 12 && err == nil; i++ {
+		err = s.Apply([]store.Op{writeOp(s.Info().Mark+1, i*smallTable/4, random(smallTable/4))})
+	}
+	return err
+}
+
+// spilled applies a write, and has it spilled. It tries again if the pool has got it: ZFS may
+// want its TXG at any time.
 func spilled(t *testing.T, s *dmu.Store, off uint64, data func() []byte) []byte {
 	t.Helper()
 	for range 10 {
 		must(t, s.Uncache())
 		txg, last := s.TXG(), data()
 		mustApply(t, s, writeOp(s.Info().Mark+1, off, last))
-		for i := range uint64(12) {
-			mustApply(t, s, writeOp(s.Info().Mark+1, i*smallTable/4, random(smallTable/4)))
-		}
+		must(t, fillTables(s))
 		if s.Spilled() >= smallTable/2 && s.TXG() <= txg+1 {
 			return last
 		}
@@ -174,14 +180,6 @@ func TestSpillsInSmallPool(t *testing.T) {
 	must(t, s.Close())
 }
 
-// spillMore writes until n more tables are spilled, or a write fails.
-func spillMore(s *dmu.Store, n uint64) (err error) {
-	for i := uint64(0); i < 4*n && err == nil; i++ {
-		err = s.Apply([]store.Op{writeOp(s.Info().Mark+1, i%16*smallTable/4, random(smallTable/4))})
-	}
-	return err
-}
-
 // Spills do not pile up in the disk's cache.
 func TestSpillsAreFlushed(t *testing.T) {
 	alone(t)
@@ -190,9 +188,9 @@ func TestSpillsAreFlushed(t *testing.T) {
 	for range 10 { // ZFS may want its TXG at any time, which flushes, too
 		spilled(t, s, 4*mib, randomRecord)
 		txg, before := s.TXG(), dmu.IOCounts().Flushes
-		for i := 0; i < 100 && dmu.IOCounts().Flushes == before; i++ {
-			must(t, spillMore(s, 1))
-			time.Sleep(5 * time.Millisecond)
+		for i := 0; i < 30 && dmu.IOCounts().Flushes == before; i++ {
+			must(t, fillTables(s))
+			time.Sleep(20 * time.Millisecond)
 		}
 		if dmu.IOCounts().Flushes > before && s.TXG() == txg && s.Spilled() > 0 {
 			must(t, s.Close())
@@ -202,17 +200,17 @@ func TestSpillsAreFlushed(t *testing.T) {
 	t.Error("only write-backs flush the disk")
 }
 
-// A flush of spills fails, and later flushes work. The records may be lost, so that ends the store.
+// A flush of spills fails late, and other flushes work. The records may be lost, so the write-back
+// has to wait for it, and fail.
 func TestFlushOfSpillsFails(t *testing.T) {
 	alone(t)
 	s, _ := spilling(t, storetest.Size)
 	spilled(t, s, 4*mib, randomRecord)
-	dmu.SetFaults(dmu.FaultFlushes)
-	for i := 0; i < 300 && spillMore(s, 1) == nil; i++ {
-		time.Sleep(5 * time.Millisecond)
+	dmu.SetFaults(dmu.FaultOneFlush)
+	for i := 0; i < 5 && fillTables(s) == nil; i++ {
+		time.Sleep(20 * time.Millisecond)
 	}
-	dmu.SetFaults(0)
-	if err := s.Flush(); !errors.Is(err, store.ErrSuspended) || !errors.Is(err, store.ErrIO) {
+	if err := s.Flush(); !errors.Is(err, store.ErrIO) {
 		t.Fatalf("a flush: %v", err)
 	}
 	ends()

@@ -78,16 +78,15 @@ stage_block(writer_t *w, abd_t *data, blkptr_t *bp)
 	if (size <= BPE_PAYLOAD_SIZE && how->zp_level == 0)
 		return (0);	/* it fits into its pointer */
 	uint64_t rounded = P2ROUNDUP(size, spa->spa_min_alloc);
-	if (rounded >= whole && how->zp_level == 0) {	/* without a copy */
-		return (place(w, abd_to_buf(data), whole, ZIO_COMPRESS_OFF,
-		    bp) == 0);
-	}
-	if (rounded >= whole)
+	enum zio_compress as = rounded < whole ? how->zp_compress :
+	    ZIO_COMPRESS_OFF;
+	if (as != ZIO_COMPRESS_OFF)
+		memset(to + size, 0, rounded - size);
+	else if (how->zp_level > 0)	/* the caller has it on the stack */
 		abd_copy_to_buf(to, data, whole);
 	else
-		memset(to + size, 0, rounded - size);
-	if (place(w, to, rounded,
-	    rounded < whole ? how->zp_compress : ZIO_COMPRESS_OFF, bp) != 0)
+		return (place(w, abd_to_buf(data), whole, as, bp) == 0);
+	if (place(w, to, rounded, as, bp) != 0)
 		return (0);
 	w->staged += rounded;
 	return (1);

@@ -50,16 +50,15 @@ func (d *Device) Copy(ctx context.Context) error {
 // after them.
 func (d *Device) copyFrom(ctx context.Context, from uint64) (next uint64, err error) {
 	d.mu.Lock()
-	run, set := d.placed.run(span{from, chunksOf(d.cfg.Size)})
+	s, set := d.placed.run(span{from, min(from+atOnce, chunksOf(d.cfg.Size))})
 	d.mu.Unlock()
 	if set {
-		return run.to, nil
+		return s.to, nil
 	}
-	s := span{run.from, min(run.to, run.from+atOnce)}
 	d.lock(s)
 	defer d.unlock(s)
 	d.mu.Lock()
-	run, set = d.placed.run(s) // a host may have written there meanwhile
+	run, set := d.placed.run(s) // a host may have written there meanwhile
 	d.mu.Unlock()
 	if set {
 		return run.to, nil

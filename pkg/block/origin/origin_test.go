@@ -90,6 +90,18 @@ func TestCopy(t *testing.T) {
 	same(t, New(t.Context(), Config{Device: own, Source: memory(nil), Size: size}), want)
 }
 
+// TestCopyLooksNoFurther: a step costs the same in a volume of any size, because it does not
+// search the rest of the map. Here that would panic.
+func TestCopyLooksNoFurther(t *testing.T) {
+	const size = 1 << 40
+	d := New(t.Context(), Config{Device: below(size, 1<<20), Source: make(memory, 1<<20), Size: size})
+	<-d.loaded
+	d.placed = d.placed[:headBytes]
+	if next, err := d.copyFrom(t.Context(), 0); err != nil || next != atOnce {
+		t.Errorf("the first step ends at chunk %d: %v", next, err)
+	}
+}
+
 func same(t *testing.T, d block.Device, want []byte) {
 	t.Helper()
 	if at, err := differs(d, want); err != nil || at >= 0 {

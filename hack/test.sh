@@ -107,10 +107,11 @@ helm_chart() {
 }
 
 # e2e ARGUMENT...: what users get wrong, what breaks, and what every storage driver must
-# do. With -short the longest tests are left to make e2e.
+# do. With -short the longest tests are left to make e2e. Three tests at once keep two
+# processors busy; more only make each one slower, until their waits run out.
 e2e() {
   cluster_up
-  stage "a real cluster" tests e2e -tags e2e -count 1 -timeout 70m -parallel 5 "$@" ./test/e2e
+  stage "a real cluster" tests e2e -tags e2e -count 1 -timeout 70m -parallel 3 "$@" ./test/e2e
   stage "Kubernetes' storage suite, a subset" storage_suite TestSubset
   [[ " $* " == *" -short "* ]] || stage "the Helm chart" helm_chart
   cluster_down

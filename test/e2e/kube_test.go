@@ -140,9 +140,10 @@ func pod(t *testing.T, ns, name, node, mode string) {
 		"volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}}", name, ns, node, image, use))
 }
 
+// ready waits long: on a busy machine, a pod whose volume is a clone can take more than a minute.
 func ready(t *testing.T, ns, name string) {
 	t.Helper()
-	kubectl(t, "-n", ns, "wait", "--for=condition=Ready", "pod/"+name, "--timeout=100s")
+	kubectl(t, "-n", ns, "wait", "--for=condition=Ready", "pod/"+name, "--timeout=200s")
 }
 
 func sh(t *testing.T, ns, name, script string) string {

@@ -92,6 +92,9 @@ func pluginSays(t *testing.T, ns, command string, words ...string) {
 	})
 }
 
+// deletion is the most that a volume may take to go: its pods end in turn, and then its extents.
+const deletion = 3 * time.Minute
+
 // gone waits until kubectl get finds nothing.
 func gone(t *testing.T, within time.Duration, args ...string) {
 	t.Helper()
@@ -128,17 +131,17 @@ func TestSnapshots(t *testing.T) {
 	sh(t, ns, "restored", check+"test $(stat -f -c %b /data) -gt 130000; echo more > /data/more; sync -f /data")
 
 	kubectl(t, "-n", ns, "delete", "pod/app", "pvc/data", "--timeout=100s")
-	gone(t, time.Minute, "pv", first)
+	gone(t, deletion, "pv", first)
 	says(t, time.Minute, []string{"HasSnapshots"}, "get", "volumes.cask.storage", first, "-o", "yaml")
 
 	using(t, ns, "clone", "", pvc{name: "clone", size: "600Mi", source: "{kind: PersistentVolumeClaim, name: restored}"}) // this copies restored first
 	sh(t, ns, "clone", check+"grep more /data/more; rm /data/more")
 	temporary := "clone-" + kubectl(t, "-n", ns, "get", "pvc", "clone", "-o", "jsonpath={.spec.volumeName}")
 	kubectl(t, "-n", ns, "delete", "pod/clone", "pvc/clone", "--timeout=100s")
-	gone(t, time.Minute, "snapshots.cask.storage", temporary)
+	gone(t, deletion, "snapshots.cask.storage", temporary)
 
 	kubectl(t, "-n", ns, "delete", "volumesnapshot", "one", "--timeout=100s")
-	gone(t, 2*time.Minute, "volumes.cask.storage", first)
+	gone(t, deletion, "volumes.cask.storage", first)
 	sh(t, ns, "restored", check+"grep more /data/more")
 	says(t, time.Minute, []string{`"copied":true`}, "get", "volumes.cask.storage", kubectl(t, "-n", ns, "get", "pvc", "restored", "-o", "jsonpath={.spec.volumeName}"),
 		"-o", "jsonpath={.status.source}")

@@ -247,6 +247,9 @@ func (o options) measure(ctx context.Context, systems []system) ([]Row, error) {
 			if !fill && !o.only.MatchString(w.String()) {
 				continue
 			}
+			if o.longhorn != "" { // its turn comes before those of Cask
+				awaitTrims(ctx, o.dir)
+			}
 			for _, s := range systems {
 				syscall.Sync() // or the first flush would pay for what the system before has left in the disk's cache
 				r, err := s.run(ctx, w)

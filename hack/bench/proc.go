@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -85,6 +86,25 @@ func settle(ctx context.Context, pids []int) {
 			calm = 0
 		}
 		last = now
+	}
+}
+
+// awaitTrims waits until the file system of dir gains no more free space. Idle replicas give space
+// back for a minute or more, which would slow the system whose turn it is.
+func awaitTrims(ctx context.Context, dir string) {
+	const quiet, most = 7 * time.Second, 3 * time.Minute
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	var last, now syscall.Statfs_t
+	for gained := time.Now(); time.Since(gained) < quiet && syscall.Statfs(dir, &now) == nil; last = now {
+		if now.Bfree > last.Bfree {
+			gained = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
 	}
 }
 

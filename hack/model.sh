@@ -1,6 +1,6 @@
 #!/bin/bash
 # model.sh: checks the model of replication exhaustively, within several small
-# bounds, then without each of its rules, which spin must find. About two minutes
+# bounds, then without each of its rules, which spin must find. A few minutes
 # and 2 GiB on two processors. What failed leaves its trace in build/model.
 #   model.sh trace NAME    prints a trace that was left
 set -euo pipefail
@@ -49,7 +49,8 @@ pan() {
   shift
   rm -rf "$dir" && mkdir -p "$dir" && cd "$dir" && cp "$MODEL" . || return
   spin "$@" -a volume.pml >spin.log 2>&1 || return
-  gcc -O2 -w -DSAFETY -DNOREDUCE -DMEMLIM=1800 -o pan pan.c >gcc.log 2>&1 || return
+  # -O2 would take longer to compile than most searches take to run.
+  gcc -Og -w -DSAFETY -DNOREDUCE -DMEMLIM=1800 -o pan pan.c >gcc.log 2>&1 || return
   ./pan -m100000 -n >out 2>&1
   [ -e volume.pml.trail ] && spin -t "$@" volume.pml >trace 2>&1
   rm -f pan pan.?

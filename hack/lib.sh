@@ -106,6 +106,13 @@ with_zfs() {
   export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$ZFS_TAG"
 }
 
+# with_engine prints the packages whose tests reach the engine: the ones that
+# differ without cgo.
+with_engine() {
+  go list -test -f '{{.ForTest}} {{join .Deps " "}}' ./... |
+    awk '$1 ~ /^github.com/ && / github.com\/cask-storage\/cask\/pkg\/store\/dmu( |$)/ { print $1 }' | sort -u
+}
+
 # wait_for SECONDS WHAT COMMAND... runs COMMAND until it succeeds; on timeout
 # it fails, naming WHAT.
 wait_for() {

@@ -1,13 +1,13 @@
 #!/bin/bash
-# test.sh [unit|e2e|conformance]: everything that matters, in stages; without an
-# argument unit and e2e. conformance is the whole of Kubernetes' storage suite.
+# test.sh [unit|e2e|conformance]: everything that matters, in stages. Without an
+# argument it runs unit and e2e with -short, which leaves out their longest tests.
+# conformance is the whole of Kubernetes' storage suite.
 # Ends with a line that counts the tests. Logs are in build/test.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
 
 OUT=$ROOT/build/test
-FAILED=()
 
 # stage NAME COMMAND...: a stage that fails does not stop the later ones. Being
 # in a condition, COMMAND has to care for its own errors: no set -e inside.
@@ -19,16 +19,16 @@ stage() {
     step "--- $name: ok, $((SECONDS - started)) s"
   else
     step "--- $name: FAILED after $((SECONDS - started)) s"
-    FAILED+=("$name")
+    echo "$name" >>"$OUT/failed"
   fi
 }
 
 # tests NAME ARGUMENT... runs go test; its packages are shown as they end, and
-# its tests counted.
+# its tests counted. The stage lint runs go vet.
 tests() {
   local log=$OUT/$1.json
   shift
-  go test -json "$@" 2>&1 | tee "$log" | "$OUT/testsum" "$OUT/totals"
+  go test -json -vet=off "$@" 2>&1 | tee "$log" | "$OUT/testsum" "$OUT/totals"
 }
 
 # tests_with_assertions has the distribution's ZFS in the engine; see with_zfs.
@@ -51,34 +51,46 @@ generate_again() {
   return 1
 }
 
-# with_engine prints the packages whose tests reach the engine: the ones that
-# differ without cgo.
-with_engine() {
-  go list -test -f '{{.ForTest}} {{join .Deps " "}}' ./... |
-    awk '$1 ~ /^github.com/ && / github.com\/cask-storage\/cask\/pkg\/store\/dmu( |$)/ { print $1 }' | sort -u
-}
-
 # RACES are the packages with much concurrency and no cluster.
-RACES=(./pkg/attach/... ./pkg/block/origin ./pkg/ioc/... ./pkg/iscsi/... ./pkg/nvme/... ./pkg/replica/... ./pkg/replication/... ./pkg/scsi/...
-  ./pkg/store/memstore ./pkg/target/... ./pkg/volume ./csi/... ./controllers/...
+RACES=(./csi/... ./controllers/... ./pkg/attach/... ./pkg/block/origin ./pkg/ioc/... ./pkg/iscsi/... ./pkg/nvme/... ./pkg/replica/...
+  ./pkg/replication/... ./pkg/scsi/... ./pkg/store/memstore ./pkg/target/... ./pkg/volume
   ./internal/{attachprocess,disks,frontend,iocprocess,journal,reservations,snapshots,targetprocess}/...)
 
-unit() {
+# tests_of_races: without this option each process with the detector sleeps a second at its end.
+tests_of_races() { GORACE=atexit_sleep_ms=0 tests race -race -short "${RACES[@]}"; }
+
+# in_idle_time runs the stages that have no clock, on processors that nothing else wants.
+in_idle_time() (
+  chrt --idle --pid 0 $BASHPID
+  stage simulator tests simulator -run TestSimulation -count 1 ./pkg/volume/volumetest -seeds 2000
+  stage mutants tests mutants -tags mutants -run TestMutants -count 1 -timeout 60m ./pkg/volume/volumetest -seeds 8000
+  stage "model of replication" hack/model.sh
+)
+
+# in_real_time ARGUMENT... runs the stages that wait for disks, timers and processes.
+in_real_time() {
   local engine
+  mapfile -t engine < <(with_engine)
+  # The longest package starts first, or it would run alone at the end.
+  stage "unit tests" tests unit -timeout 20m ./pkg/store/dmu ./...
+  stage "without cgo" tests_without_cgo nocgo "${engine[@]}"
+  stage "assertions of ZFS" tests_with_assertions assertions -count 1 -timeout 20m "$@" ./pkg/store/dmu
+  stage "data races" tests_of_races
+  stage "iSCSI conformance" tests iscsi -tags conformance -count 1 -timeout 5m -skip TestKernel ./test/conformance/iscsi
+  stage "attack on real processes" tests attack -run TestAttack -count 1 ./test/attack -rounds 10 -logs "$OUT/attack"
+}
+
+# unit ARGUMENT...: the stages without a cluster. The pipe runs both kinds at once, and
+# keeps the output of one until the other has ended.
+unit() {
   stage programs make --no-print-directory build
   stage lint hack/lint.sh
   stage "generated code" generate_again
   stage "Kubernetes for tests" hack/lab/build.sh kube
-  mapfile -t engine < <(with_engine)
-  stage "unit tests" tests unit -timeout 20m ./...
-  stage "without cgo" tests_without_cgo nocgo "${engine[@]}"
-  stage "assertions of ZFS" tests_with_assertions assertions -count 1 -timeout 20m ./pkg/store/dmu
-  stage "data races" tests race -race -short "${RACES[@]}"
-  stage "iSCSI conformance" tests iscsi -tags conformance -count 1 -timeout 5m -skip TestKernel ./test/conformance/iscsi
-  stage simulator tests simulator -run TestSimulation -count 1 ./pkg/volume/volumetest -seeds 2000
-  stage "model of replication" hack/model.sh
-  stage "attack on real processes" tests attack -run TestAttack -count 1 ./test/attack -rounds 10 -logs "$OUT/attack"
-  stage mutants tests mutants -tags mutants -run TestMutants -count 1 -timeout 20m ./pkg/volume/volumetest -seeds 8000
+  in_idle_time 2>&1 | {
+    in_real_time "$@" </dev/null
+    cat
+  }
 }
 
 # storage_suite TEST runs Kubernetes' own tests of storage drivers, TestSubset or
@@ -126,7 +138,7 @@ conformance() {
 finish() {
   echo
   "$OUT/testsum" -total "$OUT/totals"
-  [ ${#FAILED[@]} = 0 ] || die "failed stages: ${FAILED[*]} (logs in $OUT)"
+  [ ! -s "$OUT/failed" ] || die "failed stages: $(paste -sd ';' "$OUT/failed") (logs in $OUT)"
   step "all stages ok"
 }
 
@@ -137,10 +149,11 @@ main() {
   with_zfs
   mkdir -p "$OUT"
   : >"$OUT/totals"
+  : >"$OUT/failed"
   go build -o "$OUT/testsum" ./hack/testsum
   case ${1:-all} in
   unit | e2e | conformance) "$@" ;;
-  all) unit && e2e -short ;;
+  all) unit -short && e2e -short ;;
   *) die "usage: test.sh [unit|e2e|conformance]" ;;
   esac
   finish

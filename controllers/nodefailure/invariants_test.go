@@ -17,9 +17,18 @@ var (
 	modelSeed  = flag.Uint64("model-seed", 0, "run only this one")
 )
 
+// sequential leaves a test out of the run with the race detector, which is the one with -short.
+func sequential(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("the model has one goroutine: a race detector finds nothing here")
+	}
+}
+
 // seeds runs a test against clusters of all sizes, which are well to begin with.
 func seeds(t *testing.T, test func(t *testing.T, c *cluster)) {
 	t.Helper()
+	sequential(t)
 	first, last := uint64(1), *modelSeeds
 	if *modelSeed != 0 {
 		first, last = *modelSeed, *modelSeed
@@ -222,6 +231,7 @@ func (c *cluster) heal(m *machine) {
 
 // TestModelSees: the model finds an operator that does not look.
 func TestModelSees(t *testing.T) {
+	sequential(t)
 	for name, blind := range map[string]func(*Snapshot){
 		"which kubelets are heard of": func(s *Snapshot) {
 			for i := range s.Nodes {

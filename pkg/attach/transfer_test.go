@@ -26,7 +26,8 @@ func TestFileIsBytes(t *testing.T) {
 	const size = 1 << 20
 	f, _ := testFile(t, size)
 	model := make([]byte, size)
-	rng := rand.New(rand.NewPCG(1, 2))
+	source := rand.NewChaCha8([32]byte{1})
+	rng := rand.New(source)
 	for i := range 2000 {
 		off := rng.Uint64N(size)
 		n := rng.Uint64N(min(300<<10, size-off)) + 1
@@ -50,9 +51,7 @@ func TestFileIsBytes(t *testing.T) {
 			clear(model[off : off+n])
 		default:
 			p := make([]byte, n)
-			for j := range p {
-				p[j] = byte(rng.Uint32())
-			}
+			_, _ = source.Read(p) // never fails
 			cut := rng.Uint64N(n + 1)
 			if err := f.write(off, [][]byte{p[:cut], p[cut:]}); err != nil {
 				t.Fatal(err)

@@ -26,6 +26,7 @@ func text(n int, seed int64) []byte {
 // TestCompression compares how much of the extent the same content takes, and reads it back.
 // The process stays within its memory with zstd, too.
 func TestCompression(t *testing.T) {
+	long(t)
 	alone(t)
 	const span = 16 * mib
 	data := text(span, 1)

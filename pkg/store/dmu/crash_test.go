@@ -313,8 +313,10 @@ func newCrasher(t *testing.T, load string) *crasher {
 func (c *crasher) rounds(n int, after func()) {
 	t := c.t
 	t.Helper()
-	if long, err := strconv.Atoi(os.Getenv("DMU_TEST_CRASH_ROUNDS")); err == nil {
-		n = long
+	if rounds, err := strconv.Atoi(os.Getenv("DMU_TEST_CRASH_ROUNDS")); err == nil {
+		n = rounds
+	} else if testing.Short() {
+		n /= 2
 	}
 	for round := range n {
 		c.run()

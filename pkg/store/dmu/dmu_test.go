@@ -52,9 +52,20 @@ func open(t testing.TB, o dmu.Options) *dmu.Store {
 	return s
 }
 
+// long leaves a test out of the second run of make test, which has the assertions of ZFS.
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs without the assertions of ZFS; with them: make unit")
+	}
+}
+
 func TestConformance(t *testing.T) {
 	for _, bs := range []uint32{4 << 10, 8 << 10, 32 << 10} {
 		t.Run(fmt.Sprint(bs), func(t *testing.T) {
+			if bs != dmu.DefaultBlockSize {
+				long(t)
+			}
 			var o dmu.Options
 			storetest.Run(t, storetest.Factory{
 				Exact: true,

@@ -75,8 +75,7 @@ func TestSuspended(t *testing.T) {
 	if took := time.Since(began); took > 10*time.Second {
 		t.Errorf("that took %v", took)
 	}
-	fmt.Println("--- PASS: the suspended pool ends with the process")
-	os.Exit(0)
+	ends()
 }
 
 // Batches fail with the same error when the pool is suspended.
@@ -101,8 +100,7 @@ func TestSuspendedBatch(t *testing.T) {
 	if err := s.Close(); !errors.Is(err, store.ErrSuspended) {
 		t.Fatalf("close: %v", err)
 	}
-	fmt.Println("--- PASS: the suspended pool ends with the process")
-	os.Exit(0)
+	ends()
 }
 
 // An extent that cannot be written when it is opened is an error at once, too. A replica may
@@ -134,8 +132,7 @@ func TestSuspendedOpen(t *testing.T) {
 	if _, err := dmu.Open(o); !errors.Is(err, store.ErrInUse) {
 		t.Fatalf("open after it: %v, want store.ErrInUse: ZFS still has the extent", err)
 	}
-	fmt.Println("--- PASS: the suspended pool ends with the process")
-	os.Exit(0)
+	ends()
 }
 
 // A full file system suspends the pool, and the error names the reason.
@@ -150,8 +147,7 @@ func TestFileSystemFull(t *testing.T) {
 	if !errors.Is(err, store.ErrSuspended) || !errors.Is(err, store.ErrNoSpace) {
 		t.Fatalf("flush to a full file system: %v, want store.ErrSuspended and store.ErrNoSpace", err)
 	}
-	fmt.Println("--- PASS: the suspended pool ends with the process")
-	os.Exit(0)
+	ends()
 }
 
 // When an open extent is deleted or cut off, the store soon ends.
@@ -352,6 +348,7 @@ func TestIdleIsNoIOWait(t *testing.T) {
 
 // The process stays within Options.Memory.
 func TestMemoryBound(t *testing.T) {
+	long(t)
 	alone(t)
 	const span, step = 1200 * mib, 256 << 10
 	o := extent(t, span)
@@ -384,6 +381,7 @@ func TestMemoryBound(t *testing.T) {
 
 // An idle store needs little memory. Afterwards it works as before.
 func TestIdleGivesMemoryBack(t *testing.T) {
+	long(t)
 	alone(t)
 	o := extent(t, 256*mib)
 	o.Idle = 6 * time.Second // longer than a transaction group is open

@@ -218,6 +218,7 @@ func TestLargeGroups(t *testing.T) {
 // because blocks go into long free runs. Each 128 KiB take 4.5 to 6 writes. If blocks filled
 // each hole, it would be 8.
 func TestAgedExtent(t *testing.T) {
+	long(t)
 	alone(t)
 	const span, piece = 256 * mib, 128 << 10
 	o := extent(t, span)

@@ -229,8 +229,8 @@ func TestSpoiled(t *testing.T) {
 	if s, err := strconv.ParseInt(os.Getenv("STORETEST_SEED"), 10, 64); err == nil {
 		seed = s
 	}
-	if long, err := strconv.Atoi(os.Getenv("DMU_TEST_SPOIL")); err == nil {
-		n = long
+	if rounds, err := strconv.Atoi(os.Getenv("DMU_TEST_SPOIL")); err == nil {
+		n = rounds
 	}
 	t.Logf("STORETEST_SEED=%d", seed)
 	rng := rand.New(rand.NewSource(seed))

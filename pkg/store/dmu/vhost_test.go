@@ -101,6 +101,7 @@ func eachBackEnd(t *testing.T, f func(t *testing.T, kind string)) {
 }
 
 func TestVhostConformance(t *testing.T) {
+	long(t)
 	var o dmu.Options
 	storetest.Run(t, storetest.Factory{
 		Exact: true, Rounds: 100,
@@ -141,6 +142,7 @@ func verifyingLoad(ctx context.Context, s *dmu.Store, model []byte, rounds chan<
 
 // TestBackEndKilled: no request fails, and the content is exact.
 func TestBackEndKilled(t *testing.T) {
+	long(t)
 	eachBackEnd(t, func(t *testing.T, kind string) {
 		b := newBackEnd(t, kind, 16*mib)
 		s, model, rounds := create(t, b.o), make([]byte, 16*mib), make(chan time.Time)

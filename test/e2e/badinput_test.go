@@ -77,6 +77,7 @@ func TestMissingSecret(t *testing.T) {
 // TestSecondNode: a ReadWriteOnce volume is on one node only, and the pod on
 // the other says so.
 func TestSecondNode(t *testing.T) {
+	long(t)
 	t.Parallel()
 	ns := namespace(t)
 	claim(t, ns, "cask", "64Mi", "Filesystem")

@@ -74,6 +74,9 @@ func used(t *testing.T, replicas string) (ns, v, drained string) {
 func TestDrainInUse(t *testing.T) {
 	for _, replicas := range []string{"1", "2", "3"} {
 		t.Run(replicas, func(t *testing.T) {
+			if replicas != "1" { // the only replica has to move
+				long(t)
+			}
 			ns, v, node := used(t, replicas)
 			end := writer(t, ns, "app")
 			if err := drain(t, node, v, 150*time.Second); err != nil {
@@ -123,6 +126,7 @@ func TestDrainIdle(t *testing.T) {
 // TestDrainWithoutRoom: of three replicas on three nodes two cannot go. Status says
 // what to do, and after that I/O waits until a node is back, without an error.
 func TestDrainWithoutRoom(t *testing.T) {
+	long(t)
 	if n := len(nodes(t)); n != 3 {
 		t.Skipf("%d nodes", n)
 	}
@@ -152,6 +156,7 @@ func TestDrainWithoutRoom(t *testing.T) {
 // TestDrainDatabase drains all of the node that the example database is on, the way
 // an administrator does.
 func TestDrainDatabase(t *testing.T) {
+	long(t)
 	load(t)
 	node := databaseNode(t)
 	t.Cleanup(func() { _, _ = try("", "uncordon", node) })

@@ -48,7 +48,7 @@ func kubectl(t *testing.T, args ...string) string {
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes more than a minute: make e2e")
+		t.Skip("left out to save time: make e2e")
 	}
 }
 

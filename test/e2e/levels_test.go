@@ -152,6 +152,7 @@ func TestAllGoesOnWithoutANode(t *testing.T) {
 // TestZonesEach: a volume with a replica in each zone says where its voters are,
 // and goes on with its level when a zone is lost.
 func TestZonesEach(t *testing.T) {
+	long(t)
 	ns := namespace(t)
 	class(t, ns, map[string]string{"zones": "each", "minVoters": "2"})
 	claim(t, ns, ns, "400Mi", "Filesystem")

@@ -71,6 +71,7 @@ func plain(t *testing.T, ns, name, labels string) {
 // and rebuilt, metrics read and iSCSI hosts let in; and replicas are out of reach of
 // everyone else.
 func TestNetworkPolicies(t *testing.T) {
+	long(t)
 	enforce(t)
 	applied(t, "../../deploy/cask-network-policies.yaml")
 	ns, v := written(t)

@@ -165,6 +165,7 @@ func TestNodeWithOperatorKilled(t *testing.T) {
 // TestGarbage: a peer that reaches the ports of a volume can say nothing that
 // disturbs it.
 func TestGarbage(t *testing.T) {
+	long(t)
 	load(t)
 	v := databaseVolume(t)
 	before := kubectl(t, "get", "volume", v, "-o", "jsonpath={.status.epoch} {.status.state}")

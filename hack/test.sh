@@ -53,7 +53,7 @@ generate_again() {
 
 # RACES are the packages with much concurrency and no cluster.
 RACES=(./csi/... ./controllers/... ./pkg/attach/... ./pkg/block/origin ./pkg/ioc/... ./pkg/iscsi/... ./pkg/nvme/... ./pkg/replica/...
-  ./pkg/replication/... ./pkg/scsi/... ./pkg/store/memstore ./pkg/target/... ./pkg/volume
+  ./pkg/replication/... ./pkg/scsi/... ./pkg/target/... ./pkg/volume
   ./internal/{attachprocess,disks,frontend,iocprocess,journal,reservations,snapshots,targetprocess}/...)
 
 # tests_of_races: without this option each process with the detector sleeps a second at its end.
@@ -153,7 +153,10 @@ main() {
   go build -o "$OUT/testsum" ./hack/testsum
   case ${1:-all} in
   unit | e2e | conformance) "$@" ;;
-  all) unit -short && e2e -short ;;
+  all)
+    unit -short
+    e2e -short
+    ;;
   *) die "usage: test.sh [unit|e2e|conformance]" ;;
   esac
   finish

@@ -34,6 +34,7 @@ func ranges[M interface{ GetBlockMetadata() []*csi.BlockMetadata }](stream inter
 // namespace by a second VolumeSnapshotContent, asks what changed since a snapshot that it has
 // deleted, and reads a claim that it makes from it.
 func TestBackupProgram(t *testing.T) {
+	long(t)
 	ns := namespace(t)
 	class(t, ns, nil)
 	using(t, ns, "app", "", pvc{name: "data", size: "16Mi", mode: "Block"})

@@ -174,6 +174,7 @@ func TestExtentLost(t *testing.T) {
 		"truncated": {[]string{"truncate", "-s", "1M"}, "ExtentTruncated"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns, v := written(t)
 			healthy(t, v)
 			node := kubectl(t, "get", "volume", v, "-o", `jsonpath={.status.replicas[?(@.id=="r1")].node}`)

@@ -44,9 +44,6 @@ func TestConformance(t *testing.T) {
 		"Coarse10": {Coarse: 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() && name != "Default" {
-				t.Skip("the sizes of blocks make no difference to what runs at once")
-			}
 			storetest.Run(t, factory(opt))
 		})
 	}

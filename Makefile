@@ -60,7 +60,7 @@ test: ## everything that matters, unit tests to cluster (root)
 	@hack/test.sh
 
 .PHONY: unit
-unit: ## the stages of test that need no cluster
+unit: ## the stages of test that need no cluster, with the long tests
 	@hack/test.sh unit
 
 .PHONY: e2e

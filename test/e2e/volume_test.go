@@ -25,7 +25,7 @@ func TestFileSystems(t *testing.T) {
 		"block": {map[string]string{"replicas": "2", "durability": "always"}, "Block", "head -c 9000000 /dev/zero | tr '\\0' x | dd of=/dev/data bs=1000000 iflag=fullblock conv=fsync", "head -c 9000000 /dev/data | md5sum"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if x.parameters["frontend"] != "iscsi" { // Kubernetes' storage suite has the same for NVMe
+			if x.parameters["frontend"] != "iscsi" { // Kubernetes' storage suite stores data through NVMe
 				long(t)
 			}
 			ns := namespace(t)

@@ -8,6 +8,7 @@ TESTSUM_FLAGS=()
 RACES=(./pkg/{accept,attach,ioc,iscsi,nvme,replica,replication,scsi,target}/... ./pkg/block/origin ./pkg/store/dmu/internal/journal
   ./authority/kube ./controllers ./controllers/poolnode ./csi/{controller,grpcserver,nodekeys,registration,sanity}
   ./internal/app/{attachd,iocd,targetd}/... ./internal/pool/disks ./internal/snapshotio)
+SIMULATOR=./pkg/volume/volumetest
 
 begin_run() {
   export CASK_CLOCK=$((EPOCHSECONDS - SECONDS))
@@ -35,13 +36,13 @@ end_run() {
 }
 
 # stage NAME COMMAND...: a stage that fails does not stop the later ones. COMMAND runs in a
-# condition, so set -e does not hold in it.
+# condition, so set -e does not hold in it. STAGE_RESULT is ok or FAILED afterwards.
 stage() {
-  local name=$1 started=$SECONDS result=ok
+  local name=$1 started=$SECONDS
   shift
   step "=== $name"
-  "$@" </dev/null || result=FAILED
-  printf '%5d s  %-6s  %s\n' $((SECONDS - started)) $result "$name" | tee -a "$OUT/stages"
+  if "$@" </dev/null; then STAGE_RESULT=ok; else STAGE_RESULT=FAILED; fi
+  printf '%5d s  %-6s  %s\n' $((SECONDS - started)) $STAGE_RESULT "$name" | tee -a "$OUT/stages"
 }
 
 # together COMMAND COMMAND runs two commands at once. In a pipeline, Ctrl-C reaches both.
@@ -72,10 +73,10 @@ tests_without_races() {
   tests norace -count 1 -timeout 30m -run '^TestNoRace' "$@" "${packages[@]}"
 }
 
-# tests_of_the_rest runs each package that neither links ZFS nor is in RACES.
+# tests_of_the_rest runs each package that does not link ZFS, except RACES and SIMULATOR.
 tests_of_the_rest() {
   local packages
-  mapfile -t packages < <(go list ./... | grep -vxFf <(go list "${RACES[@]}" && with_engine))
+  mapfile -t packages < <(go list ./... | grep -vxFf <(go list "${RACES[@]}" $SIMULATOR && with_engine))
   tests_like_programs unit -count 1 -p 3 -timeout 30m "$@" "${packages[@]}"
 }
 
@@ -92,7 +93,9 @@ tests_of_the_engine() {
 # splits its tests between this run and tests_of_the_engine.
 tests_with_assertions() { tests assertions -count 1 -timeout 40m "$@" ./pkg/store/dmu; }
 
-tests_of_mutants() { tests_like_programs mutants -tags mutants -run TestMutants -count 1 -timeout 30m "$@" ./pkg/volume/volumetest; }
+tests_of_the_simulator() { tests_like_programs simulator -count 1 -timeout 30m "$@" $SIMULATOR; }
+
+tests_of_mutants() { tests_like_programs mutants -tags mutants -run TestMutants -count 1 -timeout 30m "$@" $SIMULATOR; }
 
 # prepare builds what the tests start.
 prepare() {
@@ -103,7 +106,7 @@ prepare() {
 on_cluster() (
   export KUBECONFIG=$CASK_LAB_DIR/admin.kubeconfig PATH=$PATH:$CASK_LAB_DIR/bin
   stage "the demo on a cluster" hack/demo.sh cluster
-  "$@"
+  [ $STAGE_RESULT = FAILED ] || "$@" # without Cask, each test would wait for its timeout
   stage "nothing left behind" hack/demo.sh down
 )
 

@@ -45,6 +45,7 @@ run_part() {
   case $1 in
   unit)
     stage "unit tests" tests_of_the_rest
+    stage "simulator" tests_of_the_simulator
     stage "with the race detector" tests_with_races
     stage "without the race detector" tests_without_races
     ;;

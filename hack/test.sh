@@ -37,8 +37,10 @@ unit_stages() {
   stage "with the race detector" tests_with_races -short
 }
 
-# These stages have no time limits, and use the CPU time that the demo leaves while it waits.
+# These stages have no time limits, and use the CPU time that the cluster leaves while it waits.
 search_stages() {
+  renice -n 19 -p $BASHPID >/dev/null
+  stage "simulator" tests_of_the_simulator -short
   stage "mutants" tests_of_mutants -short
   stage "model of replication" hack/model.sh quick
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-var groups = flag.Int("groups", 2, "how many groups TestGroups takes and restores")
+var groups = flag.Int("groups", 2, "how many groups TestGroups takes and restores without -short")
 
 // fromGroup are new claims from the snapshots that a group has of the claims data and log.
 func fromGroup(t *testing.T, ns, group, class string) (claims []pvc) {
@@ -41,6 +41,10 @@ func fromGroup(t *testing.T, ns, group, class string) (claims []pvc) {
 // of the log if the snapshots are not of one instant.
 func TestGroups(t *testing.T) {
 	t.Parallel()
+	count := *groups
+	if testing.Short() {
+		count = 1
+	}
 	ns := namespace(t)
 	class(t, ns, nil)
 	class(t, ns+"-copies", single)
@@ -54,11 +58,11 @@ func TestGroups(t *testing.T) {
 	postgres("db", "initdb -k -N -X /log/wal; sync -f /data /log; "+start+`pgbench -qi; echo checkpoint > /tmp/c
 		pgbench -n -T 9999 -c 2 -R 100 >/dev/null 2>&1 & pgbench -n -T 9999 -R 10 -f /tmp/c >/dev/null 2>&1 &`)
 	of := unfrozen(t)
-	for n := range *groups {
+	for n := range count {
 		take(t, fmt.Sprintf(oneGroup, fmt.Sprint("g", n), ns, of))
 	}
 	deleteAndWait(t, thePod(ns, "db"))
-	for n := range *groups {
+	for n := range count {
 		name := fmt.Sprint("g", n)
 		using(t, ns, name, "", fromGroup(t, ns, name, ns+"-copies")...)
 		got := postgres(name, "rm /data/db/postmaster.pid; "+start+`pg_amcheck --install-missing --heapallindexed -t 'pgbench_*' postgres; psql -Atc "select

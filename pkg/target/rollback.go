@@ -102,11 +102,8 @@ func (t *Target) restoreSnapshot(ctx context.Context, from store.SnapshotInfo) e
 	if err := t.forChangedPieces(ctx, from, func(e block.Extent) error { return t.restorePiece(ctx, from, e) }); err != nil {
 		return err
 	}
-	if _, err := t.do(ctx, volume.Request{Op: block.OpFlush}); err != nil {
+	if err := t.flushSession(ctx, session); err != nil {
 		return err
-	}
-	if now, _, _ := t.Session(); now != session {
-		return block.ErrSessionOver
 	}
 	return t.DropSnapshot(ctx, UndoSnapshot)
 }

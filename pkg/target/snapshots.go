@@ -77,21 +77,35 @@ func (t *Target) snapshot(ctx context.Context, r volume.Request) (Snapshot, erro
 	return all[i], nil
 }
 
-// DropSnapshot drops the snapshot name, if it exists. Its space is free a little later.
+// DropSnapshot drops the snapshot name, if it exists. After nil, no crash brings it back. Its
+// space is free a little later.
 func (t *Target) DropSnapshot(ctx context.Context, name string) error {
+	session, err := t.recovered(ctx)
+	if err != nil {
+		return err
+	}
 	all, err := t.Snapshots(ctx)
 	if err != nil {
 		return err
 	}
-	for _, s := range all {
-		if s.Name != name {
-			continue
-		}
-		if _, err := t.do(ctx, volume.Request{Op: volume.OpDropSnapshot, Base: s.Seq}); err != nil {
-			return fmt.Errorf("drop snapshot %s: %w", name, err)
-		}
+	if i := slices.IndexFunc(all, func(s Snapshot) bool { return s.Name == name }); i >= 0 {
+		_, err = t.do(ctx, volume.Request{Op: volume.OpDropSnapshot, Base: all[i].Seq})
+	} else {
+		err = t.flushSession(ctx, session) // an earlier call may have given up before its drop was stable
+	}
+	if err != nil {
+		return fmt.Errorf("drop snapshot %s: %w", name, err)
 	}
 	return nil
+}
+
+// flushSession makes stable what was acknowledged in a session. It fails if that may be lost.
+func (t *Target) flushSession(ctx context.Context, session history.Epoch) error {
+	flush, err := t.do(ctx, volume.Request{Op: block.OpFlush})
+	if err == nil && flush.Session != session {
+		return block.ErrSessionOver
+	}
+	return err
 }
 
 // Snapshots lists the snapshots, in the order in which they were taken.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,6 +58,39 @@ func TestSnapshots(t *testing.T) {
 	}
 	if err := tg.ReadSnapshot(t.Context(), first.Seq, got, 0); !errors.Is(err, volume.ErrNoSnapshot) {
 		t.Errorf("read of a dropped snapshot: %v", err)
+	}
+}
+
+// A drop whose caller has given up may not be stable yet, although no list has the snapshot. The
+// next call must wait for that, because nothing drops a snapshot that returns after a success.
+func TestRepeatedDropIsStable(t *testing.T) {
+	s := newSetup(t, 1)
+	tg, _ := s.target(t, "a")
+	serving(t, tg, 1)
+	if _, err := tg.TakeSnapshot(t.Context(), "one"); err != nil {
+		t.Fatal(err)
+	}
+	r := s.replicas[0]
+	r.disk.Lock()
+	resumeDisk := sync.OnceFunc(r.disk.Unlock)
+	defer resumeDisk()
+	first, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	dropped := make(chan error, 1)
+	go func() { dropped <- tg.DropSnapshot(first, "one") }()
+	waittest.For(t, "the store has applied the drop", func() bool { return len(r.s.Load().Snapshots()) == 0 })
+	giveUp()
+	if err := <-dropped; !errors.Is(err, context.Canceled) {
+		t.Fatalf("the first drop: %v", err)
+	}
+
+	go func() { dropped <- tg.DropSnapshot(t.Context(), "one") }()
+	if !waittest.Throughout(200*time.Millisecond, func() bool { return len(dropped) == 0 }) {
+		t.Errorf("the second drop has ended with %d operations not stable", r.s.Load().Unstable())
+	}
+	resumeDisk()
+	if err := <-dropped; err != nil {
+		t.Error(err)
 	}
 }
 

@@ -34,6 +34,7 @@ type copyOf struct {
 	s      atomic.Pointer[memstore.Store]
 	slow   atomic.Int64 // each read takes this long, ns, and returns only lateByte
 	full   atomic.Bool  // its extent cannot grow
+	disk   sync.RWMutex // flushes wait while it is locked
 	volume string
 	keys   peer.Keys
 	stop   func()
@@ -56,6 +57,12 @@ func (s slowly) ReadAt(p []byte, off uint64) error {
 	time.Sleep(delay) // being slow is the subject
 	copy(p, bytes.Repeat([]byte{lateByte}, len(p)))
 	return nil
+}
+
+func (s slowly) Flush() error {
+	s.c.disk.RLock()
+	defer s.c.disk.RUnlock()
+	return s.Store.Flush()
 }
 
 // Space implements store.Sized.

@@ -53,11 +53,13 @@ func listSpan(s store.Store, span store.Span, horizon history.Seq) ([]block.Exte
 	return []block.Extent{span.Whole(snapshots, s.Info().Size)}, 0, nil
 }
 
-// lostAtEnd returns what is lost at the end of a span. A list that begins before the horizon needs
-// that: the store has zeroes there, and may have no trace of their copy.
-func (c *Core) lostAtEnd(span store.Span) block.Set {
-	if span.Snapshot == 0 {
-		return c.Lost()
+// lostAtEnds returns what is lost at the start or the end of a span. A list that begins before the
+// horizon needs that: the store has zeroes there, and may have no trace of their copy, or of zeroes
+// that a host has written over them.
+func (c *Core) lostAtEnds(span store.Span) block.Set {
+	end := c.Lost()
+	if span.Snapshot != 0 {
+		end = c.LostIn(span.Snapshot)
 	}
-	return c.LostIn(span.Snapshot)
+	return end.With(c.LostIn(span.Since)...)
 }

@@ -123,3 +123,50 @@ func TestListsBeforeTheUpgradeHaveLostContent(t *testing.T) {
 	r.wantList(store.Span{Since: 4, Snapshot: 5}, writtenBy(1, 1), 5)
 	r.wantList(store.Span{Since: 4}, writtenBy(1, 1), 5)
 }
+
+// An older release kept no trace when the host zeroed a lost block. The block differs from the
+// snapshot that has the loss, and a replica with that snapshot would keep its old data.
+func TestListsBeforeTheUpgradeHaveWhatTheirStartHasLost(t *testing.T) {
+	d, r := rotten(t)
+	r.must(1, replication.Done, replication.Message{Type: replication.Copy, Epoch: 1, ID: 9, Flags: replication.FlagLost, Extent: writtenBy(1, 1)})
+	r.must(1, replication.Applied, replication.Message{Type: replication.Apply, Epoch: 1, Seq: 4, Kind: uint8(store.Snapshot), Bufs: [][]byte{[]byte("a")}})
+	r.lost = nil // so it leaves no trace, like an older release
+	r.must(1, replication.Applied, replication.Message{Type: replication.Apply, Epoch: 1, Seq: 5, Kind: uint8(store.Unmap), Extent: writtenBy(1, 1)})
+	r.must(1, replication.Applied, replication.Message{Type: replication.Apply, Epoch: 1, Seq: 6, Kind: uint8(store.Snapshot), Bufs: [][]byte{[]byte("b")}})
+	if err := r.persist(); err != nil {
+		t.Fatal(err)
+	}
+	r = afterOldRelease(t, d)
+	r.wantList(store.Span{Since: 4, Snapshot: 6}, writtenBy(1, 1), 6)
+	r.wantList(store.Span{Since: 4}, writtenBy(1, 1), 6)
+}
+
+// slowLister is a store that calls meanwhile before it returns a list.
+type slowLister struct {
+	store.Store
+	meanwhile func()
+}
+
+func (s slowLister) Changed(since history.Seq) ([]block.Extent, error) {
+	defer s.meanwhile()
+	return s.Store.Changed(since)
+}
+
+// A repair that comes too late for the store's list must not take the block out of the answer.
+func TestListBeforeTheUpgradeHasWhatIsRepairedMeanwhile(t *testing.T) {
+	d, r := rotten(t)
+	r.must(1, replication.Applied, replication.Message{Type: replication.Apply, Epoch: 1, Seq: 4, Kind: uint8(store.Snapshot), Bufs: [][]byte{[]byte("a")}})
+	r.must(1, replication.Applied, apply(1, 5, 5))
+	r.rec.Lost = block.SetOf(writtenBy(6, 6)) // over a hole and without a trace, like an older release
+	if err := r.persist(); err != nil {
+		t.Fatal(err)
+	}
+	r = afterOldRelease(t, d)
+	r.store = slowLister{r.store, func() {
+		repair := replication.Message{Type: replication.Copy, Epoch: 1, ID: 9, Extent: writtenBy(6, 6), Bufs: [][]byte{make([]byte, 4096)}}
+		if !r.Handle(1, []replication.Message{repair}, func(replication.Message) {}) || len(r.Lost()) > 0 {
+			t.Error("the block was not repaired")
+		}
+	}}
+	r.wantList(store.Span{Since: 4}, writtenBy(5, 6), 5)
+}

@@ -75,6 +75,7 @@ func (c *Core) canContinue(m *replication.Message) bool {
 // Seq.
 func (c *Core) changed(m *replication.Message, reply Reply) {
 	id, part, span, horizon := m.ID, m.Extent, store.Span{Since: m.Base, Snapshot: m.Seq}, c.rec.Horizon
+	lost := c.lostAtEnds(span) // before the store lists: a later repair would be in neither
 	c.onStore(func(s store.Store) {
 		m := replication.Message{Type: replication.Extents, ID: id, Flags: replication.FlagTraced}
 		var err error
@@ -83,7 +84,7 @@ func (c *Core) changed(m *replication.Message, reply Reply) {
 			m.Code, m.Text = snapshotCode(err), err.Error()
 		}
 		if m.Base != 0 {
-			m.Extents = c.lostAtEnd(span).With(m.Extents...)
+			m.Extents = lost.With(m.Extents...)
 		}
 		m.Extents = fitted(m.Extents, part)
 		reply(m)

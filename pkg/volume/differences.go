@@ -89,8 +89,8 @@ func (x *difference) ask(p *peer) {
 		switch m.Code {
 		case replication.OK:
 			x.add(p.now, p.cfg.Timing.Retry, m)
-			if n := len(m.Extents); n == replication.MaxExtents && m.Extents[n-1].Off > from {
-				x.end = min(x.end, m.Extents[n-1].Off)
+			if m.Extent.Off > from {
+				x.end = min(x.end, m.Extent.Off)
 			}
 		case replication.ErrNoSnapshot:
 			x.err = ErrNoSnapshot

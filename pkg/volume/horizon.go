@@ -13,19 +13,24 @@ import (
 // target does it, from what it has seen of that replica.
 
 // askChanges sends a request that is answered by a list. In the answer that then gets, Base is
-// the horizon of the list, or 0 if the list has every change.
+// the horizon of the list, or 0 if the list has every change. If the replica has filled
+// the message, Extent.Off is where its last extent begins, which may stand for the rest.
 func (p *peer) askChanges(request replication.Message, then func(replication.Message)) {
 	span := store.Span{Since: request.Base}
 	if request.Type == replication.Changed {
 		span.Snapshot = request.Seq
 	}
+	damage := p.damage.all() // a repair may end before the answer, and too late for the list
 	p.ask(request, func(m replication.Message) {
+		if n := len(m.Extents); n == replication.MaxExtents {
+			m.Extent.Off = m.Extents[n-1].Off
+		}
 		described := m.Code != replication.OK || m.Flags&replication.FlagTraced != 0
 		if described || span.Since >= p.observedHorizon() || mutant.On(mutant.OldListTrusted) {
 			then(m)
 			return
 		}
-		p.widenList(span, m, then)
+		p.widenList(span, m, damage, then)
 	})
 }
 
@@ -40,18 +45,18 @@ func (p *peer) observedHorizon() history.Seq {
 
 // widenList handles a list m that begins before the horizon of an older replica. It becomes the
 // whole volume, unless the replica has had the content at which the span begins. Then it
-// gets the replica's damage, because lost blocks may have left no trace.
-func (p *peer) widenList(span store.Span, m replication.Message, then func(replication.Message)) {
+// gets the replica's earlier and present damage, because lost blocks may have left no trace.
+func (p *peer) widenList(span store.Span, m replication.Message, earlier block.Set, then func(replication.Message)) {
 	p.ask(replication.Message{Type: replication.Snapshots}, func(answer replication.Message) {
 		snapshots, err := answer.SnapshotList()
-		switch {
+		switch whole := span.Whole(snapshots, p.log.size); {
 		case err != nil || answer.Code != replication.OK:
 			p.disconnect("it cannot list its snapshots")
 			return
 		case span.HasKnownStart(snapshots):
-			m.Base, m.Extents = p.observedHorizon(), p.damage.all().With(m.Extents...)
+			m.Base, m.Extents = p.observedHorizon(), p.damage.all().With(earlier...).Within(whole).With(m.Extents...)
 		default:
-			m.Extents = []block.Extent{span.Whole(snapshots, p.log.size)}
+			m.Extents = []block.Extent{whole}
 		}
 		then(m)
 	})

@@ -90,7 +90,7 @@ func TestUrgentRebuildWaitsAfterMarkedList(t *testing.T) {
 // An older replica may have no trace of what it has lost, but it reports that as damage.
 func TestListOfOlderReplicaHasItsDamage(t *testing.T) {
 	lost := block.Extent{Off: 4096, Len: 4096}
-	p := &peer{shared: &shared{}, st: replication.Message{Kind: uint8(replication.Member), Seq: 50}}
+	p := &peer{shared: &shared{log: operations{size: mib}}, st: replication.Message{Kind: uint8(replication.Member), Seq: 50}}
 	p.damage.add(lost)
 	var got []block.Extent
 	p.askChanges(replication.Message{Type: replication.Changed}, func(m replication.Message) { got = m.Extents })
@@ -98,5 +98,49 @@ func TestListOfOlderReplicaHasItsDamage(t *testing.T) {
 	p.answered(replication.Message{Type: replication.SnapshotList, ID: p.lastID})
 	if !slices.Equal(got, []block.Extent{lost}) {
 		t.Errorf("the list is %v, want %v", got, lost)
+	}
+}
+
+// listOlderReplica returns the first page up to snapshot 20, which has size bytes, from an older
+// replica with this damage and this list. It calls meanwhile before the replica answers.
+func listOlderReplica(size uint64, damage block.Extent, answer block.Set, meanwhile func(*peer)) Page {
+	p := &peer{shared: &shared{log: operations{size: 2 * size}}, st: replication.Message{Kind: uint8(replication.Member), Seq: 50}}
+	p.damage.add(damage)
+	x := &difference{req: &Request{Base: 20}, end: math.MaxUint64, list: list{asked: map[*peer]bool{}}}
+	x.ask(p)
+	meanwhile(p)
+	p.answered(replication.Message{Type: replication.Extents, ID: p.lastID, Extents: answer})
+	snapshots := replication.EncodeSnapshots([]store.SnapshotInfo{{Name: "a", Seq: 20, Size: size}})
+	p.answered(replication.Message{Type: replication.SnapshotList, ID: p.lastID, Bufs: [][]byte{snapshots}})
+	return x.page()
+}
+
+// The volume has grown since the snapshot. A backup cannot read beyond the snapshot's size.
+func TestDamageBeyondTheSnapshotIsNotListed(t *testing.T) {
+	got := listOlderReplica(mib, block.Extent{Off: mib - 4096, Len: 8192}, nil, func(*peer) {})
+	if want := block.SetOf(block.Extent{Off: mib - 4096, Len: 4096}); !slices.Equal(got.Extents, want) {
+		t.Errorf("the list is %v, want %v", got.Extents, want)
+	}
+}
+
+// The last extent of a full list stands for the rest, also when damage changes the length of the list.
+func TestDamageDoesNotMoveTheEndOfAPage(t *testing.T) {
+	var full block.Set
+	for n := range uint64(replication.MaxExtents) {
+		full = append(full, block.Extent{Off: n * 8192, Len: 4096})
+	}
+	rest := &full[len(full)-1]
+	rest.Len = 1024 * mib
+	got := listOlderReplica(2048*mib, block.Extent{Off: 4096, Len: 4096}, full, func(*peer) {})
+	if got.Next != rest.Off || got.Extents.Overlaps(*rest) {
+		t.Errorf("the page has %d bytes and the next one begins at %d, want %d", got.Extents.Bytes(), got.Next, rest.Off)
+	}
+}
+
+// A repair may come too late for the list of the replica, and still end before its answer.
+func TestDamageThatIsRepairedMeanwhileIsListed(t *testing.T) {
+	lost := block.Extent{Off: 4096, Len: 4096}
+	if got := listOlderReplica(mib, lost, nil, func(p *peer) { p.damage.known = nil }); !slices.Equal(got.Extents, block.SetOf(lost)) {
+		t.Errorf("the list is %v, want %v", got.Extents, lost)
 	}
 }

@@ -140,7 +140,7 @@ bench-compare: ## this tree compared with another commit, by benchstat (BASE=rev
 .PHONY: vm-nvme
 vm-nvme: ## Debian's kernel against the NVMe/TCP target, in a VM: three to ten minutes
 	@hack/setup.sh --vm
-	go test -tags conformance -run TestKernel -count 1 -timeout 20m -v ./test/conformance/nvme
+	go test -tags conformance -skip TestThroughput -count 1 -timeout 20m -v ./test/conformance/nvme
 
 .PHONY: vm-iscsi
 vm-iscsi: ## Debian's kernel and open-iscsi against the iSCSI target, in a VM: three to ten minutes

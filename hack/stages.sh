@@ -69,7 +69,7 @@ tests_with_races() {
 # tests_without_races runs the tests of RACES that count allocations or are too slow for the detector.
 tests_without_races() {
   local packages
-  mapfile -t packages < <(git grep -l '^func TestNoRace' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
+  mapfile -t packages < <(git grep -l --untracked '^func TestNoRace' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
   tests norace -count 1 -timeout 30m -run '^TestNoRace' "$@" "${packages[@]}"
 }
 

@@ -19,7 +19,7 @@ packages_with() { git grep -lE --untracked "^//go:build .*$1" -- '*.go' | xargs 
 
 list_scripts() {
   git ls-files -co --exclude-standard '*.sh'
-  git grep -lE --untracked '^#!/bin/(bash|sh|busybox sh)$' -- .ci hack deploy ':!*.*'
+  git grep -lE --untracked '^#!/bin/(bash|sh|busybox sh)$' -- ':(exclude,glob)**/*.*'
 }
 
 # Build tags exclude each other, so each side of a tag needs a run. The tag race is left out:

@@ -16,7 +16,8 @@ jobs:
       image: golang:1.26-bookworm
       # The lab needs namespaces, cgroups, mounts and new loop devices. Its overlay
       # mounts cannot be on the container's own overlay, so it gets volumes.
-      options: --privileged --init
+      # In a private cgroup namespace, cgroup v2 refuses to enable controllers for the nodes.
+      options: --privileged --init --cgroupns=host
       volumes:
       - /dev:/dev
       - /tmp
@@ -43,4 +44,9 @@ jobs:
       uses: actions/upload-artifact@v4
       with:
         name: logs ${{ inputs.arguments }}
-        path: build/test
+        path: |
+          build/test
+          build/attack
+          build/model
+          build/sim
+          build/versions

@@ -8,7 +8,9 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged # without CAP_SYS_ADMIN buildah needs a user namespace, which Docker forbids
     timeout-minutes: 120
     steps:
     - uses: actions/checkout@v4

@@ -69,6 +69,14 @@ func TestSchemaRefuses(t *testing.T) {
 	}
 }
 
+// TestSchemaRefusesNull: a key without a value removes its default. The templates have no
+// other one for these keys, and would render pods that cannot start.
+func TestSchemaRefusesNull(t *testing.T) {
+	for _, key := range []string{"imagePrefix", "provisionerImage", "attacherImage", "resizerImage", "nodeFailureGrace"} {
+		checkRefused(t, release{values: key + ":"}, "missing property '"+key+"'")
+	}
+}
+
 func defaultValues(t *testing.T) map[string]any {
 	t.Helper()
 	return parseYAML(t, string(readFile(t, "charts/cask/values.yaml")))

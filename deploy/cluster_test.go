@@ -73,7 +73,8 @@ func startCluster(t *testing.T) cluster {
 // findKubernetes returns the directory of kube-apiserver and etcd, or skips the test.
 func findKubernetes(t *testing.T) string {
 	t.Helper()
-	cache := cmp.Or(os.Getenv("CASK_CACHE"), filepath.Join(os.Getenv("HOME"), ".cache", "cask"))
+	userCache, _ := os.UserCacheDir() // without one, the test skips below
+	cache := cmp.Or(os.Getenv("CASK_CACHE"), filepath.Join(userCache, "cask"))
 	dir := cmp.Or(os.Getenv("KUBEBUILDER_ASSETS"), filepath.Join(cache, "kube", "bin"))
 	if _, err := os.Stat(filepath.Join(dir, "kube-apiserver")); err != nil {
 		t.Skipf("no API server to test against: %v (run `make kube`, or set KUBEBUILDER_ASSETS)", err)

@@ -62,8 +62,8 @@ func assetsDir(t *testing.T) string {
 	if dir == "" {
 		cache := os.Getenv("CASK_CACHE")
 		if cache == "" {
-			home, _ := os.UserHomeDir()
-			cache = filepath.Join(home, ".cache", "cask")
+			userCache, _ := os.UserCacheDir() // without one, the test skips below
+			cache = filepath.Join(userCache, "cask")
 		}
 		dir = filepath.Join(cache, "kube", "bin")
 	}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"go/ast"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -45,4 +46,33 @@ func read(t *testing.T, pattern string) []string {
 		texts = append(texts, string(text))
 	}
 	return texts
+}
+
+// messageTable is a table whose first column quotes messages.
+var messageTable = regexp.MustCompile("(?m)^\\| (?:The event contains|`What is wrong` says) \\|.*\n.*\n((?:\\|.*\n)+)")
+
+// TestQuotedMessages: readers search the page for the message that they see.
+func TestQuotedMessages(t *testing.T) {
+	var literals strings.Builder
+	for _, s := range sources(t, production) {
+		ast.Inspect(s.ast, func(n ast.Node) bool {
+			if literal, ok := n.(*ast.BasicLit); ok {
+				literals.WriteString(strings.Trim(literal.Value, `"`))
+			}
+			return true
+		})
+	}
+	tables := messageTable.FindAllStringSubmatch(read(t, "../../docs/troubleshooting.md")[0], -1)
+	if len(tables) != 2 {
+		t.Fatalf("docs/troubleshooting.md has %d tables of messages, want 2", len(tables))
+	}
+	for _, table := range tables {
+		for row := range strings.Lines(table[1]) {
+			for part := range strings.SplitSeq(strings.Split(row, "|")[1], "…") {
+				if part = strings.Trim(part, " `"); !strings.Contains(literals.String(), part) {
+					t.Errorf("docs/troubleshooting.md quotes %q, but no program says that", part)
+				}
+			}
+		}
+	}
 }

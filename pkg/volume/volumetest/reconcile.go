@@ -15,12 +15,13 @@ func (w *world) repairPlanted(wrong *node, e block.Extent, older []store.Snapsho
 	ns := w.inUse()
 	right := ns[slices.IndexFunc(ns, func(n *node) bool { return n != wrong })]
 	want, r := right.content(), volume.RepairResult{}
-	most := e.Len + block.SetOf(right.core.Lost()...).Bytes() // the request below restores old copies too
+	most, lost := e.Len, block.SetOf(right.core.Lost()...).Bytes()
 	for end := w.now + liveness; w.now < end && w.err == nil && (r.Rewritten == 0 || !w.repairSucceeded(r)); {
 		w.asked++
 		q := volume.RepairRequest{Name: fmt.Sprint(w.asked)}
 		if r.Undecided {
 			q.From, q.OldCopiesFrom = right.id, right.id
+			most = e.Len + lost // it restores old copies too
 		}
 		rewritten := r.Rewritten
 		r = w.awaitRepair(q, end)

@@ -12,10 +12,8 @@ QUICK=(./api/... ./cmd/{csi,ioc,operator,target} ./hack/{apidoc,testsum} ./inter
   ./pkg/{accept,block,history,local,pdu,quorum,replica,vhostuser,volume} ./pkg/block/{blocktest,buffer,gate}
   ./pkg/{internal,iscsi,nvme,replication,scsi}/...)
 
-quick_tests() (like_programs && tests check -short "${QUICK[@]}")
-
 OUT=$ROOT/build/check TESTSUM_FLAGS=(-any-skip)
 begin_run
 stage "lint" hack/lint.sh
-stage "unit tests" quick_tests
+stage "unit tests" tests_like_programs check -short "${QUICK[@]}"
 end_run

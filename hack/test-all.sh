@@ -31,7 +31,10 @@ FAULT_TESTS='Storm|Partition|Node|AllGoesOn|Zones|Replaced|ReplicasOnline|Levels
 
 list_names() { cut -d' ' -f1 <<<"$PARTS"; }
 
-make_stage() { stage "make $*" make --no-print-directory "$@"; }
+# make_without_skips runs targets that print go test's own output, which testsum does not read.
+make_without_skips() { make --no-print-directory "$@" 2>&1 | tee "$OUT/make.log" && ! grep -e '--- SKIP' "$OUT/make.log"; }
+
+make_stage() { stage "make $*" make_without_skips "$@"; }
 
 storage_suite() {
   local programs image

@@ -14,7 +14,7 @@ export KUBECONFIG=$CASK_LAB_DIR/admin.kubeconfig PATH=$PATH:$CASK_LAB_DIR/bin
 # check runs everything on one version. Being in a condition, it has to care for its own
 # errors.
 check() {
-  hack/demo.sh cluster && go test -tags e2e -count 1 -parallel 5 -timeout 20m -run "$TESTS" ./test/e2e
+  hack/demo.sh cluster && go test -tags e2e -count 1 -v -parallel 5 -timeout 20m -run "$TESTS" ./test/e2e
 }
 
 main() {
@@ -27,6 +27,7 @@ main() {
     log=build/versions/$version.log
     step "Kubernetes $version (log: $log)"
     if check >"$log" 2>&1; then
+      grep -e '^ *--- ' "$log"
       step "Kubernetes $version: ok"
     else
       step "Kubernetes $version: FAILED: $(tail -1 "$log")"

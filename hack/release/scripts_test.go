@@ -89,13 +89,14 @@ func TestLoadedImagesArePinned(t *testing.T) {
 // startContainerd returns the ctr command for a containerd that only this test uses.
 func startContainerd(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("containerd"); err != nil || os.Getuid() != 0 {
-		t.Skip("needs root and containerd")
+	if os.Getuid() != 0 {
+		t.Skip("needs root")
 	}
+	programs := strings.TrimSpace(runShell(t, ".", "../lab/runtime.sh 2>/dev/null"))
 	dir := t.TempDir()
 	config, socket := filepath.Join(dir, "config.toml"), filepath.Join(dir, "sock")
 	writeFile(t, config, []byte("version = 2\n"+`disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs"]`))
-	daemon := exec.CommandContext(t.Context(), "containerd", "--config", config, "--address", socket, "--root", dir+"/root", "--state", dir+"/state")
+	daemon := exec.CommandContext(t.Context(), programs+"/containerd", "--config", config, "--address", socket, "--root", dir+"/root", "--state", dir+"/state")
 	if err := daemon.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,7 @@ func startContainerd(t *testing.T) string {
 		return err
 	})
 	t.Setenv("CONTAINERD_SNAPSHOTTER", "native")
-	return "ctr --address " + socket
+	return programs + "/ctr --address " + socket
 }
 
 // buildEmptyImage returns an OCI archive that names its image as those of a release do.

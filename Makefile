@@ -158,7 +158,7 @@ vm-zfs: ## Debian's kernel with zfs-dkms imports what replicas wrote, in a VM: f
 	go test -tags conformance -run TestKernel -count 1 -timeout 40m -v ./test/conformance/zfs
 
 .PHONY: vm-zvol
-vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, in a VM (CASK_ZVOL_ROUNDS=20): as vm-zfs at first, then ten to twenty minutes
+vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, in a VM (CASK_ZVOL_ROUNDS=20): as vm-zfs at first, then up to 25 minutes
 	@hack/setup.sh --vm
 	go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/zvol
 

@@ -19,6 +19,8 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -59,20 +61,23 @@ func (f Freezer) Start(ctx context.Context) error {
 // errTaken ends a freeze that has served its purpose.
 var errTaken = errors.New("the snapshot is taken")
 
-// follow returns when the watch ends. A watch without a version begins with all that exists.
+// follow returns when the watch ends. A watch from version 0 begins with all that the API server's
+// cache has. Without a version the server would wait for the cache to be current, which fails
+// with an etcd that does not report its progress, such as 3.4.16.
 func (f Freezer) follow(ctx context.Context, wg *sync.WaitGroup) error {
-	w, err := f.Client.Watch(ctx, &v1alpha1.SnapshotList{}, client.MatchingLabels{v1alpha1.LabelFreeze: v1alpha1.NodeLabel(f.Node)})
+	w, err := f.Client.Watch(ctx, &v1alpha1.SnapshotList{}, client.MatchingLabels{v1alpha1.LabelFreeze: v1alpha1.NodeLabel(f.Node)},
+		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, w.Stop)()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
+	context.AfterFunc(watching, w.Stop)
 	underWay := map[types.UID]context.CancelCauseFunc{}
 	for e := range w.ResultChan() {
 		s, is := e.Object.(*v1alpha1.Snapshot)
 		if !is {
-			continue
+			return apierrors.FromObject(e.Object)
 		}
 		over := e.Type == watch.Deleted || s.DeletionTimestamp != nil || s.Status.Step == v1alpha1.StepEnded
 		switch end := underWay[s.UID]; {
@@ -82,7 +87,10 @@ func (f Freezer) follow(ctx context.Context, wg *sync.WaitGroup) error {
 			}
 			end(nil)
 			delete(underWay, s.UID)
-		case end == nil && !over && s.Status.Step == v1alpha1.StepFreezing:
+		case !over && s.Status.Step == v1alpha1.StepFreezing:
+			if end != nil { // the object was edited, so the answer to its older version is refused
+				end(nil)
+			}
 			needed, end := context.WithCancelCause(watching)
 			underWay[s.UID] = end
 			wg.Go(func() { f.freeze(ctx, needed, s) }) // ends with needed

@@ -12,6 +12,9 @@ QUICK=(./api/... ./cmd/{csi,ioc,operator,target} ./hack/{apidoc,testsum} ./inter
   ./pkg/{accept,block,history,local,pdu,quorum,replica,vhostuser,volume} ./pkg/block/{blocktest,buffer,gate}
   ./pkg/{internal,iscsi,nvme,replication,scsi}/...)
 
+mapfile -t programs < <(download_programs)
+require_programs go git "${programs[@]}"
+
 OUT=$ROOT/build/check TESTSUM_FLAGS=(-any-skip)
 begin_run
 stage "lint" hack/lint.sh

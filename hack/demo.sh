@@ -84,6 +84,8 @@ commits_reach() { client_until "[ \$(wc -l </work/acknowledged) -ge $1 ]"; }
 # local_volume shows a volume before anything of the cluster is built.
 local_volume() {
   [ "${CLUSTER:-lab}" = existing ] && return
+  hack/setup.sh --announce
+  export CASK_ANNOUNCED=yes
   stage "a volume on local processes first; the cluster comes after it"
   hack/demo/local.sh
 }

@@ -63,27 +63,78 @@ deb_download() {
   "${get[@]}" >&2 || { apt-get -q update >&2 && "${get[@]}" >&2; }
 }
 
-# host_arch prints this machine's architecture as Go and Debian call it: amd64 or arm64.
-host_arch() { dpkg --print-architecture; }
+# has PROGRAM succeeds if it is in PATH.
+has() { command -v "$1" >/dev/null; }
 
-# compiler ARCH prints the C compiler for that architecture. Another one than the host's
-# has its headers and libraries from a sysroot.
-compiler() {
-  case $1 in
-  "$(host_arch)") echo gcc ;;
-  amd64) echo "x86_64-linux-gnu-gcc --sysroot=$("$ROOT/hack/sysroot.sh" "$1")" ;;
-  arm64) echo "aarch64-linux-gnu-gcc --sysroot=$("$ROOT/hack/sysroot.sh" "$1")" ;;
-  *) die "no C compiler for $1; there are amd64 and arm64" ;;
-  esac
+# missing_programs PROGRAM... prints those that are not in PATH.
+missing_programs() {
+  local program
+  for program in "$@"; do has "$program" || echo "$program"; done
 }
 
-# debian_source prints where this machine has its packages from.
+# require_programs PROGRAM... ends the script if some are missing, and names them all.
+require_programs() {
+  local missing
+  mapfile -t missing < <(missing_programs "$@" | sort)
+  [ ${#missing[@]} = 0 ] || die "these programs are missing: ${missing[*]}. Install them with this machine's package manager"
+}
+
+# has_apt succeeds on Debian and on distributions that are derived from it.
+has_apt() { has apt-get && has dpkg-deb; }
+
+# download_programs prints what hack/pinned.sh runs, apart from coreutils.
+download_programs() {
+  printf '%s\n' awk find flock tar xargs
+  has_apt || printf '%s\n' ar curl xz
+}
+
+# os_release FIELD prints a field of /etc/os-release, such as ID.
+os_release() { sed -n "s/^$1=//p" /etc/os-release 2>/dev/null | tr -d '"' || true; }
+
+# host_arch prints this machine's architecture as Go and Debian call it: amd64 or arm64.
+host_arch() { uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/'; }
+
+# compiler ARCH prints the C compiler for that architecture, which uses Cask's sysroot.
+compiler() {
+  local sysroot
+  sysroot=$("$ROOT/hack/sysroot.sh" "$1") && echo "$sysroot/cc"
+}
+
+# debian_source prints a file of apt sources for Debian 12, with this machine's mirrors.
+# The images are made of Debian 12 on every machine.
 debian_source() {
-  local file
+  local file own codename
+  codename=$(os_release VERSION_CODENAME)
   for file in /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list; do
-    [ -e "$file" ] && echo "$file" && return
+    [ -e "$file" ] || continue
+    [ "$codename" != bookworm ] || { echo "$file" && return; }
+    own=$CACHE/apt/$(content_key "$file" -- "$codename").${file##*.}
+    cached "$own" bookworm_source "$file" "$codename"
+    echo "$own"
+    return
   done
 }
+
+# bookworm_source FILE CODENAME OUT: Debian 12 has its keyring only under the name .gpg.
+bookworm_source() { sed -E "s/ ($2|stable)\b/ bookworm/g; s/(debian-archive-keyring)\.pgp/\1.gpg/" "$1" >"$3"; }
+
+# debian_mirror prints the address of Debian's archive: CASK_DEBIAN_MIRROR, or the one that apt
+# uses, or Debian's own. Before the first apt-get update, only the suite identifies it.
+debian_mirror() {
+  local mirror=${CASK_DEBIAN_MIRROR:-} ask=(apt-get indextargets --format "\$(REPO_URI)")
+  if [ -z "$mirror" ] && has_apt && [ "$(os_release ID)" = debian ]; then
+    mirror=$("${ask[@]}" 'Label: Debian' | sed -n 1p)
+    [ -n "$mirror" ] || mirror=$("${ask[@]}" --no-release-info "Release: $(os_release VERSION_CODENAME)" 'Component: main' | sed -n 1p)
+  fi
+  mirror=${mirror:-https://deb.debian.org/debian}
+  echo "${mirror%/}"
+}
+
+# pins SET ARCH prints "SHA256 PATH" for each package of a set in hack/pins.txt.
+pins() { awk -v set="$1" -v arch="$2" '$1 == set && $2 == arch { print $3, $4 }' "${CASK_PINS:-$ROOT/hack/pins.txt}"; }
+
+# pinned_dir SET ARCH prints where hack/pinned.sh unpacks a set.
+pinned_dir() { echo "$CACHE/pinned/$1-$2-$(content_key "$ROOT/hack/pinned.sh" -- "$(pins "$1" "$2")")"; }
 
 # progress LABEL TOTAL counts the lines of its input, showing how far it is
 # every ten seconds, and keeps what looks like an error for the end.
@@ -98,11 +149,15 @@ progress() {
   done
 }
 
-# with_zfs has go link the ZFS that hack/zfs.sh compiles. Without it, go links
-# the distribution's libzpool: the same code with its debug checks, slower. The
-# tag makes go compile only the engine again. GOARCH chooses the architecture.
+# with_sysroot makes go compile C against Cask's sysroot. The engine then links Debian 12's
+# libzpool, which has debug checks. GOARCH chooses the architecture.
+with_sysroot() { CC=$(compiler "${GOARCH:-$(host_arch)}") && export CC; }
+
+# with_zfs makes go link the ZFS that hack/zfs.sh compiles: the same code without the debug
+# checks. The tag makes go compile only the engine again.
 with_zfs() {
-  LIBRARY_PATH=$("$ROOT/hack/zfs.sh" "${GOARCH:-$(host_arch)}")
+  with_sysroot || return
+  LIBRARY_PATH=$("$ROOT/hack/zfs.sh" "${GOARCH:-$(host_arch)}") || return
   export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$ZFS_TAG"
 }
 

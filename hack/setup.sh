@@ -1,39 +1,107 @@
 #!/bin/bash
-# setup.sh: installs from the distribution what building and testing Cask
-# needs. Idempotent, and done in a moment when nothing is missing. It never removes a package.
-#   setup.sh           install what is missing (as root)
-#   setup.sh --local   install only what a volume on local processes needs
-#   setup.sh --check   only say what is missing
-#   setup.sh --vm      with what the VM and the judges in it need, too
-#   setup.sh --release with what a release needs, too
+# setup.sh [OPTION...]: installs what building and testing Cask needs (as root), and lists it first.
+# Idempotent, and done in a moment when nothing is missing. It never removes a package.
+#   --local     only what a volume on local processes needs; works without apt
+#   --vm        with what the VM and the test tools in it need, too
+#   --release   with what a release needs, too
+#   --list      install nothing: list what would be installed, and where
+#   --announce  like --list, but silent when nothing is missing
+#   --check     install nothing: fail if a package is missing
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
 GO_MINIMUM=1.26
-PROMETHEUS=2.42.0 # of Debian 12, with whatever security updates it has
 
-# Package lists by purpose. zfs' libraries are in Debian's contrib.
-BUILD=(gcc libc6-dev make git libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev libssl-dev libblkid-dev libudev-dev)
+# What make demo-local runs, with Debian's package of each program. Go uses a gcc that it finds
+# in other projects too, and fails there without the C library's headers.
+declare -A LOCAL=([gcc]='gcc libc6-dev' [mkfs.ext4]=e2fsprogs [mount]=mount [umount]=mount)
+
+# Package lists by purpose. zfsutils-linux is in Debian's contrib.
+BUILD=(gcc libc6-dev make git curl xz-utils) # the last two for the tests of hack/pinned.sh
 # The lab unpacks containerd and runc for itself: installed, they would replace those of Docker CE.
 CLUSTER=(libseccomp2 containernetworking-plugins nftables iptables conntrack iproute2 util-linux procps openssl)
 IMAGES=(buildah mmdebstrap)
-JUDGES=(zfsutils-linux e2fsprogs xfsprogs fio fuse3 jq spin qemu-system-common fdisk)
+[ "$(os_release VERSION_CODENAME)" = bookworm ] || IMAGES+=(netavark) # a newer buildah does not start without it
+# zdb -o opens libzpool.so, a link that only libzfslinux-dev has.
+JUDGES=(zfsutils-linux libzfslinux-dev e2fsprogs xfsprogs fio fuse3 jq spin qemu-system-common fdisk)
 # Initiators and a decoder that judge the iSCSI target.
 ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
 PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}")
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
 VM=(qemu-system-x86 busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
 RELEASE=(gcc-aarch64-linux-gnu)
+# The tests in a VM need Debian 12, and build with its installed ZFS.
+HOST_ZFS=(libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev)
+[ "$(os_release VERSION_CODENAME)" != bookworm ] || PACKAGES+=("${HOST_ZFS[@]}")
+
+# Directories of the cache that later steps of make demo and make test fill.
+LATER='zfs ZFS, compiled for user space
+runtime containerd and runc, for the lab cluster
+kube Kubernetes and etcd, from conda-forge or compiled
+sidecars the CSI sidecars, compiled
+images container images of Cask and PostgreSQL'
 
 missing_packages() {
+  local program
+  if [ "$SCOPE" = local ]; then
+    for program in $(missing_programs "${!LOCAL[@]}"); do echo "${LOCAL[$program]}"; done | xargs -rn 1 | sort -u
+    return
+  fi
   comm -23 <(printf '%s\n' "${PACKAGES[@]}" | sort -u) \
-    <(dpkg-query -W -f '${Package} ${db:Status-Status}\n' "${PACKAGES[@]}" 2>/dev/null | sed -n 's/ installed$//p' | sort)
+    <(dpkg-query -W -f '${Package} ${db:Status-Status}\n' "${PACKAGES[@]}" 2>/dev/null | sed -n 's/ installed$//p' | sort -u)
 }
+
+# missing_downloads prints a line for each directory that the cache lacks.
+missing_downloads() {
+  local name what
+  missing_set sysroot "the C library, ZFS and other libraries of Debian 12, to build the replica"
+  [ "$SCOPE" != local ] || return 0
+  missing_set zfs "the sources of ZFS"
+  missing_set prometheus "Prometheus, for tests"
+  missing_set libiscsi "the iSCSI test suite, in the version whose results are known"
+  while read -r name what; do
+    [ -d "$CACHE/$name" ] || printf '%-18s %s\n' "$name" "$what"
+  done <<<"$LATER"
+}
+
+# missing_set SET DESCRIPTION
+missing_set() { [ -d "$(pinned_dir "$1" "$(host_arch)")" ] || printf '%-18s %s\n' "pinned/$1" "$2"; }
+
+needs_contrib() { [[ " ${MISSING[*]} " == *zfs* && $(LC_ALL=C apt-cache policy zfsutils-linux 2>/dev/null) != *"Candidate: "[0-9]* ]]; }
+
+indent() { fold -s -w 110 | sed 's/^/          /; s/ *$//'; }
+
+list_packages() {
+  local more
+  note "On this system, with apt-get. No package is removed:"
+  echo "${MISSING[*]}" | indent
+  # apt cannot tell before its first update, or without contrib.
+  if more=$(apt-get install --simulate --no-install-recommends "${MISSING[@]}" 2>/dev/null); then
+    more=$(awk '$1 == "Inst" { print $2 }' <<<"$more" | sort | comm -23 - <(printf '%s\n' "${MISSING[@]}") | xargs)
+    [ -z "$more" ] || echo "and what they depend on: $more" | indent
+  else
+    echo "and what they depend on" | indent
+  fi
+  ! needs_contrib || note "In /etc/apt: the component contrib is added to Debian's sources, for ZFS's tools."
+}
+
+list_all() {
+  step "what Cask installs on this machine"
+  if [ ${#MISSING[@]} -gt 0 ]; then list_packages; else note "On this system: nothing."; fi
+  if [ -n "$DOWNLOADS" ]; then
+    note "In $CACHE:"
+    indent <<<"$DOWNLOADS"
+  fi
+  [ "$SCOPE" = local ] || note "When a step first needs them: Helm, linters and test programs, in $CACHE."
+  note "Go keeps modules in $(go env GOMODCACHE), and compiled code in $(go env GOCACHE)."
+}
+
+# announce lists what is missing, unless a calling script has done so.
+announce() { [ -n "${CASK_ANNOUNCED:-}" ] || [ -z "${MISSING[*]}$DOWNLOADS" ] || list_all; }
 
 # enable_contrib adds contrib to the Components of the Debian sources that
 # exist; both notations of apt are known.
 enable_contrib() {
-  apt-cache policy libzpool5linux 2>/dev/null | grep -q 'Candidate: [0-9]' && return
   local file
   for file in /etc/apt/sources.list.d/*.sources; do
     [ -e "$file" ] && grep -qi '^Signed-By:.*debian-archive' "$file" &&
@@ -46,27 +114,36 @@ enable_contrib() {
 }
 
 install_packages() {
+  local log=${TMPDIR:-/tmp}/cask-setup.log conflicts
   require_root "installing packages"
   export DEBIAN_FRONTEND=noninteractive
-  enable_contrib
+  ! needs_contrib || enable_contrib
   step "installing: $*"
-  apt-get update -q >"$LOG" 2>&1 || die "apt-get update failed; read $LOG"
-  apt-get install -y -q --no-install-recommends --no-remove "$@" >>"$LOG" 2>&1 && return
-  local conflicts
+  apt-get update -q >"$log" 2>&1 || die "apt-get update failed; read $log"
+  apt-get install -y -q --no-install-recommends --no-remove "$@" >>"$log" 2>&1 && return
   conflicts=$(apt-get install --simulate --no-install-recommends "$@" 2>/dev/null | awk '$1 == "Remv" { print $2 }' | xargs) || true
   [ -z "$conflicts" ] || die "nothing was installed, because that would remove: $conflicts. Remove that yourself, or use another machine"
-  die "apt-get install failed; read $LOG. On another distribution install the like of: $*"
+  die "apt-get install failed; read $log"
 }
 
 # version_at_least HAVE WANT compares dotted versions.
 version_at_least() { [ "$(printf '%s\n' "$1" "$2" | sort -V | head -1)" = "$2" ]; }
 
 check_go() {
-  command -v go >/dev/null ||
-    die "no go in PATH; Cask needs Go $GO_MINIMUM or newer: see https://go.dev/dl, then add its bin folder to PATH"
+  has go || die "no go in PATH; Cask needs Go $GO_MINIMUM or newer: see https://go.dev/dl, then add its bin folder to PATH"
   local have
   have=$(cd / && GOTOOLCHAIN=local go env GOVERSION)
   version_at_least "${have#go}" "$GO_MINIMUM" || die "Go $have is too old; Cask needs $GO_MINIMUM or newer: see https://go.dev/dl"
+}
+
+check_distribution() {
+  local programs
+  if [ "$SCOPE" = local ]; then
+    mapfile -t programs < <(download_programs)
+    has_apt || require_programs go "${!LOCAL[@]}" "${programs[@]}"
+  elif ! has_apt || [ "$(os_release ID)" != debian ]; then
+    die "the lab cluster and make test need Debian 12 or 13, with apt. On this machine, run make demo-local and make check"
+  fi
 }
 
 check_kernel() {
@@ -74,40 +151,56 @@ check_kernel() {
   for file in /dev/fuse /dev/loop-control; do
     [ -e "$file" ] || note "warning: no $file in this kernel: volumes cannot be attached on this machine"
   done
-  grep -qw overlay /proc/filesystems || modprobe overlay 2>/dev/null ||
+  [ "$SCOPE" = local ] || grep -qw overlay /proc/filesystems || modprobe overlay 2>/dev/null ||
     note "warning: no overlayfs in this kernel: containerd will not run containers"
 }
 
-# prometheus OUT gets promtool, which checks the alert rules, and the server, which a
-# test of the cluster starts. The package is not installed: that would start a server.
-prometheus() (
-  mkdir -p "$1" && cd "$1"
-  deb_download "prometheus=$PROMETHEUS*" 2>>"$LOG" || die "apt-get download prometheus=$PROMETHEUS* failed; read $LOG"
-  dpkg-deb --fsys-tarfile ./*.deb | tar -x --strip-components=3 ./usr/bin
-  rm ./*.deb
-)
+# link_prometheus puts promtool and the server where tests look for them. The package is not
+# installed: that would start a server.
+link_prometheus() {
+  local packages
+  packages=$("$ROOT/hack/pinned.sh" prometheus)
+  cached "$CACHE/prometheus/${packages##*/}" cp -al "$packages/usr/bin"
+}
 
-main() {
-  LOG=${TMPDIR:-/tmp}/cask-setup.log
-  command -v dpkg-query >/dev/null || die "this is not Debian; install by hand the like of: ${PACKAGES[*]}"
-  case ${1:-} in
-  --vm) PACKAGES+=("${VM[@]}") ;;
-  --release) PACKAGES+=("${RELEASE[@]}") ;;
-  --local) PACKAGES=("${BUILD[@]}" e2fsprogs) ;;
-  esac
-  local missing
-  mapfile -t missing < <(missing_packages)
-  if [ ${#missing[@]} -gt 0 ]; then
-    [ "${1:-}" = --check ] && die "missing packages: ${missing[*]}; install them with hack/setup.sh"
-    install_packages "${missing[@]}"
-  fi
-  check_go
+install_all() {
+  announce
+  [ ${#MISSING[@]} = 0 ] || install_packages "${MISSING[@]}"
   check_kernel
-  if [ "${1:-}" != --check ] && [ "${1:-}" != --local ]; then
-    cached "$CACHE/prometheus/$PROMETHEUS" prometheus
+  "$ROOT/hack/sysroot.sh" >/dev/null
+  if [ "$SCOPE" != local ]; then
+    link_prometheus
+    "$ROOT/hack/pinned.sh" libiscsi >/dev/null
+    "$ROOT/hack/pinned.sh" zfs >/dev/null
     "$ROOT/hack/zfs.sh" >/dev/null
   fi
-  step "set up: ${#PACKAGES[@]} packages, $(go env GOVERSION)"
+  step "set up, with $(go env GOVERSION)"
+}
+
+check_packages() {
+  [ ${#MISSING[@]} = 0 ] || die "missing packages: ${MISSING[*]}; install them with hack/setup.sh"
+  check_kernel
+}
+
+main() {
+  local option action=install_all
+  SCOPE=all
+  for option in "$@"; do
+    case $option in
+    --local) SCOPE=local ;;
+    --vm) PACKAGES+=("${VM[@]}") ;;
+    --release) PACKAGES+=("${RELEASE[@]}") ;;
+    --list) action=list_all ;;
+    --announce) action=announce ;;
+    --check) action=check_packages ;;
+    *) die "usage: setup.sh [--local|--vm|--release] [--list|--announce|--check]" ;;
+    esac
+  done
+  check_distribution
+  check_go
+  mapfile -t MISSING < <(missing_packages)
+  DOWNLOADS=$(missing_downloads)
+  $action
 }
 
 main "$@"

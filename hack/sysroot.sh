@@ -1,19 +1,19 @@
 #!/bin/bash
-# sysroot.sh ARCH: the headers and libraries that the replica needs, of another architecture,
-# cached by the version of ZFS. Prints their folder. Debian cannot install these
-# packages for two architectures together.
+# sysroot.sh [ARCH]: prints Cask's sysroot, which it creates once. It has the C library, ZFS and the
+# other libraries of the replica in the versions of hack/pins.txt, and the compiler command cc.
+# Only the C library has shared files, so programs need no other library of the machine.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
-ZFS=$(dpkg-query -W -f '${Version}' libzfslinux-dev)
-PACKAGES=("libzfslinux-dev=$ZFS" libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev libssl-dev libblkid-dev libudev-dev)
-
-sysroot() {
-  step "unpacking the libraries of $ARCH"
-  "$ROOT/hack/debian.sh" "$ARCH" "$1" "${PACKAGES[@]}"
+# create_sysroot OUT
+create_sysroot() {
+  local packages
+  packages=$("$ROOT/hack/pinned.sh" sysroot "$ARCH")
+  cp -al "$packages" "$1"
+  cp "$ROOT/hack/cc.sh" "$1/cc"
 }
 
-ARCH=$1
-out=$CACHE/sysroot/$ARCH-$(content_key "$ROOT/hack/sysroot.sh" "$ROOT/hack/debian.sh" -- "$ZFS")
-cached "$out" sysroot >&2
+ARCH=${1:-$(host_arch)}
+out=$CACHE/sysroot/$ARCH-$(content_key "$ROOT"/hack/{sysroot,pinned,cc}.sh -- "$(pins sysroot "$ARCH")")
+cached "$out" create_sysroot >&2
 echo "$out"

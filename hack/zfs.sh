@@ -6,21 +6,8 @@
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
-PACKAGE=zfs-dkms
 CFLAGS=(-O2 -std=gnu99 -w -fno-strict-aliasing -D_GNU_SOURCE -D_LARGEFILE64_SOURCE -D_REENTRANT -DNDEBUG -DLIB_ZPOOL_BUILD)
 AMD64=(-DHAVE_SSE2 -DHAVE_SSSE3 -DHAVE_AVX -DHAVE_AVX2 -DHAVE_AVX512F -DHAVE_AVX512BW)
-
-# headers_version prints the version that the shim is compiled against.
-headers_version() { dpkg-query -W -f '${source:Version}' libzfslinux-dev 2>/dev/null; }
-
-# sources DIR unpacks the package there; nothing of it is installed.
-sources() (
-  mkdir -p "$1" && cd "$1"
-  : >"$LOG"
-  deb_download "$PACKAGE=$VERSION" 2>>"$LOG" ||
-    die "apt-get download $PACKAGE=$VERSION failed; read $LOG. It is in contrib; if apt has another version, upgrade libzfslinux-dev to it"
-  dpkg-deb -x ./*.deb .
-)
 
 # members FOLDER prints "source object" for each of libzpool.a's members that is
 # compiled, and moves the others' objects, which must be known, to FOLDER.
@@ -35,7 +22,7 @@ members() {
       [ -n "$(find "$MODULE"/{icp,lua,unicode,zstd} -name "${name#lt1-}.[cS]" -print -quit)" ]; then
       mv "$object" "$1/"
     else
-      die "libzpool.a has $name.o, whose source is unknown in $PACKAGE $VERSION"
+      die "libzpool.a has $name.o, whose source is unknown in zfs-dkms"
     fi
   done
   echo "$MODULE/avl/avl.c $1/avl.o"
@@ -43,38 +30,36 @@ members() {
 
 # compile reads what members prints.
 compile() {
-  xargs -P "$(nproc)" -L 1 sh -c 'echo "$1" && exec nice -n 5 '"${CC[*]}"' -c '"${CFLAGS[*]}"' -I'"$INCLUDE"' -isystem /usr/include/libspl \
+  xargs -P "$(nproc)" -L 1 sh -c 'echo "$1" && exec nice -n 5 '"$CC"' -c '"${CFLAGS[*]}"' -I'"$INCLUDE"' -isystem /usr/include/libspl \
     -idirafter '"$INCLUDE/os/linux/zfs"' -o "$2" "$1"' sh
 }
 
 # build OUT
 build() {
-  local work
+  local work sources
   work=$(mktemp -d)
   # shellcheck disable=SC2064 # the path is known now
   trap "rm -rf '$work' '$1'" EXIT
-  step "compiling ZFS $VERSION for user space on $ARCH (about 90 CPU seconds, once)"
-  sources "$work"
-  MODULE=$(echo "$work"/usr/src/zfs-*/module)
+  sources=$("$ROOT/hack/pinned.sh" zfs "$ARCH")
+  step "compiling ZFS for user space on $ARCH (about 90 CPU seconds, once)"
+  MODULE=$(echo "$sources"/usr/src/zfs-*/module)
+  CFLAGS+=("-ffile-prefix-map=$sources=")
   INCLUDE=${MODULE%/module}/include
   cd "$work"
   mkdir theirs ours "$1"
-  (cd theirs && ar x "$("${CC[@]}" -print-file-name=libzpool.a)")
+  (cd theirs && ar x "${CC%/cc}"/usr/lib/*/libzpool.a)
   members ours >list
-  echo 'const int cask_zfs_release = 1;' | "${CC[@]}" -c -x c -o ours/release.o -
+  echo 'const int cask_zfs_release = 1;' | "$CC" -c -x c -o ours/release.o -
   compile <list | progress "files of ZFS" "$(wc -l <list)"
   ar rcs "$1/libcask-zpool.a" ours/*.o
 }
 
 main() {
-  LOG=${TMPDIR:-/tmp}/cask-zfs.log
-  VERSION=$(headers_version) || die "libzfslinux-dev is missing; install it with hack/setup.sh"
-  local out words
+  local out
   ARCH=${1:-$(host_arch)}
-  words=$(compiler "$ARCH")
-  read -ra CC <<<"$words"
+  CC=$(compiler "$ARCH")
   [ "$ARCH" != amd64 ] || CFLAGS+=("${AMD64[@]}")
-  out=$CACHE/zfs/$(content_key "$ROOT/hack/zfs.sh" -- "$VERSION" "$ARCH" "$("${CC[@]}" -dumpfullversion)")
+  out=$CACHE/zfs/$(content_key "$ROOT/hack/zfs.sh" -- "$(pins zfs "$ARCH")" "${CC#"$CACHE"}" "$("$CC" --version)")
   cached "$out" build >&2
   echo "$out"
 }

@@ -1,0 +1,21 @@
+#!/bin/bash
+# pinned-programs.sh SET: prints a directory with a command for each program of a set in hack/pins.txt.
+# The programs run with the set's own libraries, so they work on any distribution.
+set -euo pipefail
+. "$(dirname "$0")/lib.sh"
+
+# write_commands OUT
+write_commands() {
+  local program triple=$HOSTTYPE-linux-gnu
+  mkdir "$1"
+  for program in "$PACKAGES"/usr/bin/*; do
+    printf '#!/bin/bash\nexec %q --library-path %q %q "$@"\n' "$PACKAGES/lib/$triple"/ld-linux-*.so.? \
+      "$PACKAGES/lib/$triple:$PACKAGES/usr/lib/$triple" "$program" >"$1/${program##*/}"
+  done
+  chmod +x "$1"/*
+}
+
+PACKAGES=$("$ROOT/hack/pinned.sh" "${1:-}")
+out=$CACHE/pinned-programs/$1-$(content_key "$ROOT/hack/pinned-programs.sh" -- "$PACKAGES")
+cached "$out" write_commands >&2
+echo "$out"

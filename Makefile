@@ -83,6 +83,10 @@ conformance: ## the parts of test-all that have Kubernetes' storage suite
 versions: ## the demo, and tests of PVCs, on each Kubernetes version that Cask supports (root, micromamba; VERSIONS="1.30.3 1.33.4")
 	@hack/versions.sh
 
+.PHONY: debian-13
+debian-13: setup ## the README's commands in a minimal Debian 13, and without apt (root; STEPS="demo-local check")
+	@hack/debian-13.sh $(STEPS)
+
 .PHONY: upgrade
 upgrade: ## an earlier release upgraded under the load of a database, on a lab cluster (root; FROM=v0.1.0)
 	@hack/upgrade.sh

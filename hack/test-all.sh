@@ -21,6 +21,7 @@ storage-2      the other half
 helm           installation, upgrade and removal of the chart
 release        a release, built and installed
 upgrade        from v0.1.0 and v0.2.0 and back, under a database
+debian-13      the commands of the README in a minimal Debian 13, and without apt
 kube-oldest    the oldest supported Kubernetes
 kube-newest    the newest supported Kubernetes
 vm-targets     Linux in a VM as a host of the NVMe/TCP and iSCSI targets
@@ -81,6 +82,7 @@ run_part() {
     make_stage upgrade FROM=v0.1.0
     make_stage upgrade FROM=v0.2.0
     ;;
+  debian-13) stage "Debian 13" hack/debian-13.sh ;;
   kube-oldest) make_stage versions VERSIONS=1.30.3 ;;
   kube-newest) make_stage versions VERSIONS=1.37.3 ;;
   vm-targets)

@@ -161,6 +161,12 @@ with_zfs() {
   export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$ZFS_TAG"
 }
 
+# with_pinned_tools puts Debian 12's zdb and libiscsi first in PATH: the tests know their options and results.
+with_pinned_tools() {
+  local zdb libiscsi
+  zdb=$("$ROOT/hack/pinned-programs.sh" zdb) && libiscsi=$("$ROOT/hack/pinned-programs.sh" libiscsi) && PATH=$zdb:$libiscsi:$PATH
+}
+
 # like_programs makes go compile with the flags of hack/build.sh, so that linters and tests
 # reuse the libraries that were compiled for the programs.
 like_programs() { export CGO_ENABLED=0 GOFLAGS=-trimpath; }

@@ -10,6 +10,8 @@ SETS='sysroot libc6 libc6-dev linux-libc-dev libzfslinux-dev libjemalloc-dev lib
 zfs zfs-dkms
 shellcheck shellcheck libc6 libffi8 libgmp10
 libiscsi libiscsi-bin libiscsi7 libc6 libcunit1 libibverbs1 librdmacm1 libnl-3-200 libnl-route-3-200
+zdb zfsutils-linux libzfslinux-dev libzpool5linux libzfs4linux libnvpair3linux libc6 zlib1g libuuid1 libblkid1 libudev1
+zdb libtirpc3 libgssapi-krb5-2 libkrb5-3 libk5crypto3 libcom-err2 libkrb5support0 libkeyutils1
 prometheus prometheus'
 
 # list_pins ARCH

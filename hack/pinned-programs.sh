@@ -6,16 +6,18 @@ set -euo pipefail
 
 # write_commands OUT
 write_commands() {
-  local program triple=$HOSTTYPE-linux-gnu
+  local program programs=("$PACKAGES"/usr/bin/*) triple=$HOSTTYPE-linux-gnu
   mkdir "$1"
-  for program in "$PACKAGES"/usr/bin/*; do
+  [ "$SET" != zdb ] || programs=("$PACKAGES/sbin/zdb") # the other ZFS tools must match the kernel
+  for program in "${programs[@]}"; do
     printf '#!/bin/bash\nexec %q --library-path %q %q "$@"\n' "$PACKAGES/lib/$triple"/ld-linux-*.so.? \
       "$PACKAGES/lib/$triple:$PACKAGES/usr/lib/$triple" "$program" >"$1/${program##*/}"
   done
   chmod +x "$1"/*
 }
 
-PACKAGES=$("$ROOT/hack/pinned.sh" "${1:-}")
-out=$CACHE/pinned-programs/$1-$(content_key "$ROOT/hack/pinned-programs.sh" -- "$PACKAGES")
+SET=${1:-}
+PACKAGES=$("$ROOT/hack/pinned.sh" "$SET")
+out=$CACHE/pinned-programs/$SET-$(content_key "$ROOT/hack/pinned-programs.sh" -- "$PACKAGES")
 cached "$out" write_commands >&2
 echo "$out"

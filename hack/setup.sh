@@ -58,6 +58,7 @@ missing_downloads() {
   [ "$SCOPE" != local ] || return 0
   missing_set zfs "the sources of ZFS"
   missing_set prometheus "Prometheus, for tests"
+  missing_set zdb "the zdb of ZFS 2.1, for tests"
   missing_set libiscsi "the iSCSI test suite, in the version whose results are known"
   while read -r name what; do
     [ -d "$CACHE/$name" ] || printf '%-18s %s\n' "$name" "$what"
@@ -164,14 +165,14 @@ link_prometheus() {
 }
 
 install_all() {
+  local name
   announce
   [ ${#MISSING[@]} = 0 ] || install_packages "${MISSING[@]}"
   check_kernel
   "$ROOT/hack/sysroot.sh" >/dev/null
   if [ "$SCOPE" != local ]; then
     link_prometheus
-    "$ROOT/hack/pinned.sh" libiscsi >/dev/null
-    "$ROOT/hack/pinned.sh" zfs >/dev/null
+    for name in libiscsi zdb zfs; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
     "$ROOT/hack/zfs.sh" >/dev/null
   fi
   step "set up, with $(go env GOVERSION)"

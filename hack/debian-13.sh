@@ -32,6 +32,7 @@ END
     --aptopt="$TREE/apt.conf" trixie "$TREE/root" "$TREE/debian.sources" 9>&-
   mv "$TREE"/root/etc/apt/sources.list.d/{*.sources,debian.sources}
   cp /etc/hosts /etc/resolv.conf "$TREE/root/etc/"
+  touch "$TREE/root/etc/machine-id" # a machine that has booted has one, and the lab mounts over it
   cp -rL /usr/local/share/ca-certificates "$TREE/root/usr/local/share/"
   git -c advice.detachedHead=false clone -q --no-hardlinks "$ROOT" "$TREE/root$CLONE"
   run update-ca-certificates >/dev/null

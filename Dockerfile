@@ -10,10 +10,6 @@ ARG PROGRAMS=compiled
 ARG TOOLS=installed
 
 FROM docker.io/library/golang:1.26-bookworm AS compiled
-RUN sed -i '/^Components:/s/main$/main contrib/' /etc/apt/sources.list.d/debian.sources \
- && apt-get update -q \
- && apt-get install -y -q --no-install-recommends libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev \
-      libssl-dev libblkid-dev libudev-dev
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

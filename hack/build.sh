@@ -10,8 +10,6 @@ flags=(-trimpath -buildvcs=false)
 link="-s -w -X github.com/cask-storage/cask/internal/sys/version.linked=$version"
 if [ "$command" = replica ]; then
   export CGO_ENABLED=1
-  CC=$(compiler "${GOARCH:-$(host_arch)}")
-  export CC
   with_zfs
   flags+=(-tags "netgo,osusergo,$ZFS_TAG")
   # A cross compiler ignores LIBRARY_PATH. Without IDs the folders are not in the result.

@@ -97,7 +97,9 @@ bud() {
   image=$(image_of "$name")
   ensure_base
   step "building image $image"
-  builder bud -q --layers --pull-never --network host --isolation chroot -t "$image" "${@:2:$#-2}" >"$CACHE/image-$name.log" 2>&1 ||
+  # Debian 13's buildah would raise the limits, and fail without CAP_SYS_RESOURCE.
+  builder bud -q --ulimit "nofile=$(ulimit -Hn)" --ulimit "nproc=$(ulimit -Hu | sed s/unlimited/-1/)" \
+    --layers --pull-never --network host --isolation chroot -t "$image" "${@:2:$#-2}" >"$CACHE/image-$name.log" 2>&1 ||
     die "building $image failed; read $CACHE/image-$name.log"
   builder push -q "$image" "docker-archive:$out:$image" 2>>"$CACHE/image-$name.log" ||
     die "writing the archive of $image failed; read $CACHE/image-$name.log"

@@ -36,6 +36,7 @@ lint_without_cgo() (
 
 lint_with_cgo() {
   local tagged
+  with_sysroot || return
   mapfile -t tagged < <(packages_with '(^|[^!])cgo')
   lint_go "conformance,$ZFS_TAG" "${tagged[@]}" && lint_go conformance ./pkg/store/dmu
 }
@@ -47,12 +48,12 @@ step "actionlint"
 "$actionlint" -shellcheck "$shellcheck" -pyflakes '' || failed+=(actionlint)
 step "golangci-lint"
 lint_without_cgo || failed+=(golangci-lint)
-if [ -e /usr/include/libzfs/sys/dmu.h ]; then
+if has gcc; then
   step "golangci-lint, with cgo"
   lint_with_cgo || failed+=("golangci-lint with cgo")
 elif [ -z "${CI:-}" ]; then
-  note "the engine is not linted: ZFS's headers are missing; sudo -E make setup installs them"
+  note "the engine is not linted: gcc is missing"
 else
-  die "ZFS's headers are missing: run sudo -E make setup"
+  die "gcc is missing: run sudo -E make setup"
 fi
 [ ${#failed[@]} = 0 ] || die "lint failed: ${failed[*]}"

@@ -118,10 +118,7 @@ contents() {
   local packages=/dev/null libraries=()
   case $1 in
   cask-csi | cask-ioc) packages=$WORK/$2/$1/tools/var/lib/dpkg/status.d ;;
-  cask-replica)
-    packages=/var/lib/dpkg/status libraries=(pkg/store/dmu)
-    [ "$2" = "$(host_arch)" ] || packages=$(hack/sysroot.sh "$2")/var/lib/dpkg/status.d
-    ;;
+  cask-replica) packages=$(hack/sysroot.sh "$2")/var/lib/dpkg/status.d libraries=(pkg/store/dmu) ;;
   esac
   "$WORK/release" sbom "$1" "$2" "$WORK/$2/$1/bin/$1" "$packages" "${libraries[@]}" >"$OUT/sbom/$1-$2.spdx.json"
 }

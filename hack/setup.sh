@@ -32,7 +32,6 @@ VM=(qemu-system-x86 busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils
 RELEASE=(gcc-aarch64-linux-gnu)
 # The tests in a VM need Debian 12, and build with its installed ZFS.
 HOST_ZFS=(libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev)
-[ "$(os_release VERSION_CODENAME)" != bookworm ] || PACKAGES+=("${HOST_ZFS[@]}")
 
 # Directories of the cache that later steps of make demo and make test fill.
 LATER='zfs ZFS, compiled for user space
@@ -189,7 +188,7 @@ main() {
   for option in "$@"; do
     case $option in
     --local) SCOPE=local ;;
-    --vm) PACKAGES+=("${VM[@]}") ;;
+    --vm) PACKAGES+=("${VM[@]}" "${HOST_ZFS[@]}") ;;
     --release) PACKAGES+=("${RELEASE[@]}") ;;
     --list) action=list_all ;;
     --announce) action=announce ;;

@@ -23,6 +23,8 @@ begin_root_run() {
   require_root "$1"
   export CI=true CASK_LAB_DIR=${CASK_LAB_DIR:-/var/tmp/cask-lab}
   hack/setup.sh
+  with_sysroot
+  with_pinned_tools
   begin_run
   hack/demo.sh down >"$OUT/down.log" 2>&1 || die "cannot remove the lab of an earlier run: read $OUT/down.log"
 }

@@ -36,6 +36,10 @@ const (
 // NodeLabel stands for a node in a label, which its name can be too long for.
 func NodeLabel(node string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(node))) }
 
+// AnnotationFreezeNode on a Snapshot names the node that LabelFreeze stands for. Admission
+// policies, which cannot compute NodeLabel, let only that node write the status.
+const AnnotationFreezeNode = "cask.storage/freeze-node"
+
 // AnnotationCompare on a Snapshot has the seq of an earlier one, and asks for status.difference.
 const AnnotationCompare = "cask.storage/compare"
 

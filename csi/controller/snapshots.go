@@ -42,7 +42,7 @@ func (s *Server) takeSnapshot(ctx context.Context, q *csi.CreateSnapshotRequest)
 		return nil, err
 	}
 	if x.Name != q.GetName() {
-		x.Annotations = map[string]string{NameAnnotation: q.GetName()}
+		metav1.SetMetaDataAnnotation(&x.ObjectMeta, NameAnnotation, q.GetName())
 	}
 	if err := s.createOrGet(ctx, x); err != nil {
 		return nil, err
@@ -106,6 +106,7 @@ func (s *Server) newSnapshot(ctx context.Context, r snapshotRequest, volume stri
 	x := &v1alpha1.Snapshot{ObjectMeta: metav1.ObjectMeta{Name: r.name, Labels: map[string]string{}}, Spec: v1alpha1.SnapshotSpec{Volume: volume}}
 	if a := v.Spec.Attachment; r.freeze && a != nil && !a.ReadOnly {
 		x.Labels[v1alpha1.LabelFreeze] = v1alpha1.NodeLabel(a.Node)
+		metav1.SetMetaDataAnnotation(&x.ObjectMeta, v1alpha1.AnnotationFreezeNode, a.Node)
 	}
 	return x, nil
 }

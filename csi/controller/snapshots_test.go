@@ -112,6 +112,23 @@ func TestFreezeParameter(t *testing.T) {
 	}
 }
 
+// TestFreezeNode: admission policies let every node answer a Snapshot that does not name its node.
+func TestFreezeNode(t *testing.T) {
+	f, s := answering(t)
+	v, _ := f.volume()
+	v.Spec.Attachment = &v1alpha1.VolumeAttachment{Node: "a", ID: "id"}
+	f.wantError(f.api.Update(t.Context(), &v), codes.OK)
+	renamed, err := s.takeSnapshot(t.Context(), &csi.CreateSnapshotRequest{Name: "Not a name of an object", SourceVolumeId: name})
+	f.wantError(err, codes.OK)
+	forClone, err := s.cloned(t.Context(), name, "pvc-3")
+	f.wantError(err, codes.OK)
+	for other, x := range map[string]*v1alpha1.Snapshot{NameAnnotation: renamed, v1alpha1.AnnotationTemporary: forClone} {
+		if x.Annotations[v1alpha1.AnnotationFreezeNode] != "a" || x.Annotations[other] == "" {
+			t.Errorf("snapshot %s has the annotations %v", x.Name, x.Annotations)
+		}
+	}
+}
+
 func TestMetadataErrors(t *testing.T) {
 	f, s := answering(t)
 	_, err := s.CreateSnapshot(t.Context(), &csi.CreateSnapshotRequest{Name: "s", SourceVolumeId: name})

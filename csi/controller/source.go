@@ -6,6 +6,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -55,7 +56,7 @@ func (s *Server) cloned(ctx context.Context, volume, clone string) (*v1alpha1.Sn
 	if err != nil {
 		return nil, err
 	}
-	x.Annotations = map[string]string{v1alpha1.AnnotationTemporary: clone}
+	metav1.SetMetaDataAnnotation(&x.ObjectMeta, v1alpha1.AnnotationTemporary, clone)
 	if err := s.createOrGet(ctx, x); err != nil {
 		return nil, err
 	}

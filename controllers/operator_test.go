@@ -51,6 +51,7 @@ func newWorld(t *testing.T) *world {
 	cfg, c := apitest.Start(t)
 	w := &world{t, cfg, c}
 	w.install()
+	apitest.ForbidDenials(t, cfg)
 	log.SetLogger(testr.NewWithOptions(t, testr.Options{Verbosity: -1}))
 	mgr, err := ctrl.NewManager(as(cfg, "cask-operator"), manager.Options{
 		Scheme:                  controllers.Scheme(),
@@ -287,7 +288,7 @@ func (w *world) place() {
 // target is a target's side, with the rights its pods have.
 func (w *world) target(pod, node string) *kube.Volume {
 	w.Helper()
-	v, err := kube.New(kube.Options{Config: as(w.cfg, "cask-target"), Volume: "pvc-1", Pod: pod, Node: node})
+	v, err := kube.New(kube.Options{Config: apitest.InPod(as(w.cfg, "cask-target"), pod, node), Volume: "pvc-1", Pod: pod, Node: node})
 	w.must(err)
 	old, err := v.Load(w.Context())
 	w.must(err)

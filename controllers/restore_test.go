@@ -19,6 +19,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/authority/kube"
+	"github.com/cask-storage/cask/controllers/internal/apitest"
 	"github.com/cask-storage/cask/controllers/poolnode"
 	"github.com/cask-storage/cask/pkg/ioc"
 )
@@ -54,7 +55,7 @@ func (w *pooledWorld) run(name string, f func(*pooledWorld)) {
 func (w *pooledWorld) startIOC(node string) {
 	o := poolnode.Options("p")
 	o.Controller.SkipNameValidation = new(true)
-	mgr, err := ctrl.NewManager(as(w.cfg, "cask-ioc"), o)
+	mgr, err := ctrl.NewManager(apitest.InPod(as(w.cfg, "cask-ioc"), "ioc-p-"+node, node), o)
 	w.must(err)
 	gate := new(ioc.Gate)
 	agent, err := poolnode.Setup(mgr, ioc.FileConfig{Dir: w.dirs[node], Pool: "p", Node: node}, gate)

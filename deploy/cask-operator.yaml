@@ -2305,37 +2305,39 @@ rules:
   - cask.storage
   resources:
   - protectionpolicies/status
+  - snapshots/status
   - storagepools/finalizers
+  - storagepools/status
   - volumes/finalizers
+  - volumes/status
   verbs:
   - update
 - apiGroups:
   - cask.storage
   resources:
   - snapshots
-  - volumes
   verbs:
   - delete
   - get
   - list
-  - patch
   - update
   - watch
-- apiGroups:
-  - cask.storage
-  resources:
-  - snapshots/status
-  - storagepools/status
-  - volumes/status
-  verbs:
-  - patch
-  - update
 - apiGroups:
   - cask.storage
   resources:
   - storagepools
   verbs:
   - create
+  - get
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - volumes
+  verbs:
+  - delete
   - get
   - list
   - patch
@@ -2421,7 +2423,6 @@ rules:
   - storagepools/status
   verbs:
   - patch
-  - update
 - apiGroups:
   - ""
   resources:
@@ -2445,10 +2446,8 @@ rules:
   verbs:
   - get
   - list
-  - watch
   - create
   - update
-  - patch
   - delete
 - apiGroups:
   - cask.storage
@@ -2457,7 +2456,6 @@ rules:
   verbs:
   - get
   - list
-  - watch
   - create
   - delete
 - apiGroups:
@@ -2465,9 +2463,7 @@ rules:
   resources:
   - storagepools
   verbs:
-  - get
   - list
-  - watch
 - apiGroups:
   - ""
   resources:
@@ -2508,7 +2504,6 @@ rules:
   resources:
   - events
   verbs:
-  - get
   - list
   - watch
   - create
@@ -2902,6 +2897,533 @@ subjects:
 - kind: ServiceAccount
   name: cask-csi-node
   namespace: cask-system
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-targets
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-target']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - cask.storage
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumes/status
+      - snapshots/status
+  validations:
+  - expression: variables.pod.contains('-ctrl-') && variables.pod.substring(0, variables.pod.lastIndexOf('-ctrl-'))
+      == variables.volume
+    messageExpression: '''only the target of volume '' + variables.volume + '' may
+      write this status, and the token is '' + (variables.pod == '''' ? ''not bound
+      to a pod'' : ''that of pod '' + variables.pod)'
+    reason: Forbidden
+  - expression: variables.resource != 'volumes' || variables.replicas.map(r, r.id)
+      == variables.oldReplicas.map(r, r.id) && variables.replicas.all(r, variables.oldReplicas.all(old,
+      r.id != old.id || ['node', 'pool', 'zone', 'address', 'leaving', 'releasing',
+      'released'].all(f, r[?f].orValue(dyn('')) == old[?f].orValue(dyn('')) || [r[?f].orValue(dyn('')),
+      old[?f].orValue(dyn(''))].all(value, value in variables.empty)) && ['disk',
+      'reservedBytes'].filter(f, f in r).all(f, r[?f].orValue(dyn('')) == old[?f].orValue(dyn(''))
+      || [r[?f].orValue(dyn('')), old[?f].orValue(dyn(''))].all(value, value in variables.empty))))
+    message: in status.replicas a target may write only state, reason and message
+    reason: Forbidden
+  - expression: variables.resource != 'volumes' || ['nextReplica'].all(f, variables.status[?f].orValue(dyn(''))
+      == variables.oldStatus[?f].orValue(dyn('')) || [variables.status[?f].orValue(dyn('')),
+      variables.oldStatus[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      && ['provisioning'].filter(f, f in variables.status).all(f, variables.status[?f].orValue(dyn(''))
+      == variables.oldStatus[?f].orValue(dyn('')) || [variables.status[?f].orValue(dyn('')),
+      variables.oldStatus[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      && variables.status.?target.?address.orValue('') == variables.oldStatus.?target.?address.orValue('')
+    message: a target may not write status.nextReplica, status.provisioning or status.target.address
+    reason: Forbidden
+  - expression: '!has(variables.status.repair) || [''request'', ''from'', ''oldCopiesFrom'',
+      ''dryRun''].filter(f, f in variables.status.repair).all(f, variables.status.repair[?f].orValue(dyn(''''))
+      == variables.oldStatus.?repair.orValue({})[?f].orValue(dyn('''')) || [variables.status.repair[?f].orValue(dyn('''')),
+      variables.oldStatus.?repair.orValue({})[?f].orValue(dyn(''''))].all(value, value
+      in variables.empty))'
+    message: in status.repair a target may not write request, from, oldCopiesFrom,
+      dryRun
+    reason: Forbidden
+  - expression: '!has(variables.status.rollback) || [''snapshot'', ''uid'', ''startDeadline''].filter(f,
+      f in variables.status.rollback).all(f, variables.status.rollback[?f].orValue(dyn(''''))
+      == variables.oldStatus.?rollback.orValue({})[?f].orValue(dyn('''')) || [variables.status.rollback[?f].orValue(dyn('''')),
+      variables.oldStatus.?rollback.orValue({})[?f].orValue(dyn(''''))].all(value,
+      value in variables.empty))'
+    message: in status.rollback a target may not write snapshot, uid, startDeadline
+    reason: Forbidden
+  - expression: '!has(variables.status.source) || [''volume'', ''seq'', ''address'',
+      ''urgent''].filter(f, f in variables.status.source).all(f, variables.status.source[?f].orValue(dyn(''''))
+      == variables.oldStatus.?source.orValue({})[?f].orValue(dyn('''')) || [variables.status.source[?f].orValue(dyn('''')),
+      variables.oldStatus.?source.orValue({})[?f].orValue(dyn(''''))].all(value, value
+      in variables.empty))'
+    message: in status.source a target may not write volume, seq, address, urgent
+    reason: Forbidden
+  - expression: '!has(variables.status.target) || [''zone'', ''keys''].filter(f, f
+      in variables.status.target).all(f, variables.status.target[?f].orValue(dyn(''''))
+      == variables.oldStatus.?target.orValue({})[?f].orValue(dyn('''')) || [variables.status.target[?f].orValue(dyn('''')),
+      variables.oldStatus.?target.orValue({})[?f].orValue(dyn(''''))].all(value, value
+      in variables.empty))'
+    message: in status.target a target may not write zone, keys
+    reason: Forbidden
+  - expression: variables.status.?conditions.orValue([]).filter(c, c.type in variables.operatorConditions).map(c,
+      [c.type, c.status, c.reason]) == variables.oldStatus.?conditions.orValue([]).filter(c,
+      c.type in variables.operatorConditions).map(c, [c.type, c.status, c.reason])
+    message: a target may not write the conditions of the operator
+    reason: Forbidden
+  - expression: variables.resource != 'snapshots' || ['usedBy', 'releasing', 'frozen'].all(f,
+      variables.status[?f].orValue(dyn('')) == variables.oldStatus[?f].orValue(dyn(''))
+      || [variables.status[?f].orValue(dyn('')), variables.oldStatus[?f].orValue(dyn(''))].all(value,
+      value in variables.empty))
+    message: a target may not write status.usedBy, status.releasing or status.frozen
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([''])[0]
+    name: pod
+  - expression: 'variables.resource == ''volumes'' ? request.name : dyn(oldObject).spec.volume'
+    name: volume
+  - expression: variables.status.?replicas.orValue([])
+    name: replicas
+  - expression: variables.oldStatus.?replicas.orValue([])
+    name: oldReplicas
+  - expression: '[''Placed'', ''PodsReady'', ''SecretReady'', ''PeersAuthenticated'',
+      ''Updated'', ''Deleting'', ''Drainable'', ''Restored'', ''ExtentsListed'', ''Reachable'']'
+    name: operatorConditions
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-nodes
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-ioc',
+      'system:serviceaccount:cask-system:cask-csi-node']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - cask.storage
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumes/status
+      - storagepools/status
+      - snapshots/status
+  validations:
+  - expression: request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([''])[0]
+      != ''
+    message: the token is not bound to a pod, so it belongs to no node
+    reason: Forbidden
+  - expression: variables.resource != 'volumes' || (variables.status.map(f, f) + variables.oldStatus.map(f,
+      f)).filter(f, !(f in ['replicas'])).all(f, variables.status[?f].orValue(dyn(''))
+      == variables.oldStatus[?f].orValue(dyn('')) || [variables.status[?f].orValue(dyn('')),
+      variables.oldStatus[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      && size(variables.replicas) == size(variables.oldReplicas) && variables.oldReplicas.all(old,
+      variables.replicas.exists(r, r == old || r.id == old.id && variables.node in
+      ['', string(old.node)] && (r.map(f, f) + old.map(f, f)).filter(f, !(f in ['released',
+      'reservedBytes'])).all(f, r[?f].orValue(dyn('')) == old[?f].orValue(dyn(''))
+      || [r[?f].orValue(dyn('')), old[?f].orValue(dyn(''))].all(value, value in variables.empty))))
+    messageExpression: '''node '' + variables.node + '' may write only released and
+      reservedBytes of its own entries in status.replicas'''
+    reason: Forbidden
+  - expression: variables.resource != 'storagepools' || (variables.status.map(f, f)
+      + variables.oldStatus.map(f, f)).filter(f, !(f in ['nodes'])).all(f, variables.status[?f].orValue(dyn(''))
+      == variables.oldStatus[?f].orValue(dyn('')) || [variables.status[?f].orValue(dyn('')),
+      variables.oldStatus[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      && (variables.node == '' || variables.status.?nodes.orValue([]).filter(n, n.name
+      != variables.node) == variables.oldStatus.?nodes.orValue([]).filter(n, n.name
+      != variables.node))
+    messageExpression: '''node '' + variables.node + '' may write only its own entry
+      in status.nodes'''
+    reason: Forbidden
+  - expression: variables.resource != 'snapshots' || oldObject.metadata.?labels[?'cask.storage/freeze'].hasValue()
+      && variables.node in ['', string(oldObject.metadata.?annotations[?'cask.storage/freeze-node'].orValue(variables.node))]
+    messageExpression: '''node '' + variables.node + '' was not asked to freeze a
+      file system for this snapshot'''
+    reason: Forbidden
+  - expression: variables.resource != 'snapshots' || (variables.status.map(f, f) +
+      variables.oldStatus.map(f, f)).filter(f, !(f in ['step', 'frozen'])).all(f,
+      variables.status[?f].orValue(dyn('')) == variables.oldStatus[?f].orValue(dyn(''))
+      || [variables.status[?f].orValue(dyn('')), variables.oldStatus[?f].orValue(dyn(''))].all(value,
+      value in variables.empty)) && (variables.status.?step == variables.oldStatus.?step
+      || variables.oldStatus.?step.orValue('') == 'Freezing' && variables.status.?step.orValue('')
+      == 'Quiet')
+    message: a node may only write status.frozen, and change status.step from Freezing
+      to Quiet
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+    name: node
+  - expression: variables.status.?replicas.orValue([])
+    name: replicas
+  - expression: variables.oldStatus.?replicas.orValue([])
+    name: oldReplicas
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-operator
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-operator']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - nodes
+      - nodes/status
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resources:
+      - pods
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - pods/status
+    - apiGroups:
+      - snapshot.storage.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - DELETE
+      resources:
+      - volumesnapshots
+    - apiGroups:
+      - groupsnapshot.storage.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - DELETE
+      resources:
+      - volumegroupsnapshots
+  validations:
+  - expression: variables.resource != 'nodes' || request.operation == 'UPDATE' ||
+      variables.subject.metadata.?annotations[?'cask.storage/removed-node'].hasValue()
+      && !variables.subject.metadata.?labels[?'kubernetes.io/hostname'].hasValue()
+      && (request.operation == 'DELETE' || !has(variables.metadata.ownerReferences)
+      && !has(variables.spec.providerID) && !['capacity', 'allocatable', 'addresses',
+      'conditions'].exists(f, f in variables.status))
+    message: the operator may create and delete only the empty placeholder of a removed
+      Node
+    reason: Forbidden
+  - expression: '!variables.updatesNode || (variables.metadata.map(f, f) + variables.oldMetadata.map(f,
+      f)).filter(f, !(f in [''annotations'', ''managedFields'', ''resourceVersion'',
+      ''generation''])).all(f, variables.metadata[?f].orValue(dyn('''')) == variables.oldMetadata[?f].orValue(dyn(''''))
+      || [variables.metadata[?f].orValue(dyn('''')), variables.oldMetadata[?f].orValue(dyn(''''))].all(value,
+      value in variables.empty)) && variables.annotations.all(k, k == variables.mark
+      || variables.oldAnnotations[?k] == variables.annotations[?k]) && variables.oldAnnotations.all(k,
+      k == variables.mark || k in variables.annotations) && (variables.spec.map(f,
+      f) + variables.oldSpec.map(f, f)).filter(f, !(f in [''taints''])).all(f, variables.spec[?f].orValue(dyn(''''))
+      == variables.oldSpec[?f].orValue(dyn('''')) || [variables.spec[?f].orValue(dyn('''')),
+      variables.oldSpec[?f].orValue(dyn(''''))].all(value, value in variables.empty))
+      && variables.taints.filter(t, t.key != variables.outOfService) == variables.oldTaints.filter(t,
+      t.key != variables.outOfService) && (variables.status.map(f, f) + variables.oldStatus.map(f,
+      f)).filter(f, !(f in [''volumesInUse''])).all(f, variables.status[?f].orValue(dyn(''''))
+      == variables.oldStatus[?f].orValue(dyn('''')) || [variables.status[?f].orValue(dyn('''')),
+      variables.oldStatus[?f].orValue(dyn(''''))].all(value, value in variables.empty))
+      && variables.status.?volumesInUse.orValue([]).filter(v, !v.startsWith(variables.caskVolume))
+      == variables.oldStatus.?volumesInUse.orValue([]).filter(v, !v.startsWith(variables.caskVolume))'
+    message: on a Node the operator may change only its own out-of-service taint,
+      and Cask's volumes in status.volumesInUse
+    reason: Forbidden
+  - expression: '!variables.updatesNode || variables.taints == variables.oldTaints
+      && variables.annotations == variables.oldAnnotations || (variables.mark in variables.annotations
+      ? !variables.oldStatus.?conditions.orValue([]).exists(c, c.type == ''Ready''
+      && c.status == ''True'') : variables.mark in variables.oldAnnotations && !variables.taints.exists(t,
+      t.key == variables.outOfService))'
+    message: the operator may not take a ready Node out of service, or change a taint
+      that it did not set
+    reason: Forbidden
+  - expression: variables.resource != 'pods' || request.namespace == 'cask-system'
+      || has(variables.oldMetadata.deletionTimestamp) || variables.oldSpec.?volumes.orValue([]).exists(v,
+      has(v.persistentVolumeClaim) || has(v.ephemeral)) && variables.oldMetadata.?ownerReferences.orValue([]).exists(o,
+      o.?controller.orValue(false) && !(o.kind in ['DaemonSet', 'Node']))
+    message: outside its namespace the operator may end only a pod that is terminating,
+      or that has a claim and a controller that replaces it
+    reason: Forbidden
+  - expression: variables.resource != 'pods' || request.operation == 'DELETE' || variables.status.?phase.orValue('')
+      == 'Failed' && ['labels', 'annotations', 'finalizers'].all(f, variables.metadata[?f].orValue(dyn(''))
+      == variables.oldMetadata[?f].orValue(dyn('')) || [variables.metadata[?f].orValue(dyn('')),
+      variables.oldMetadata[?f].orValue(dyn(''))].all(value, value in variables.empty))
+    message: the operator may only mark a pod as Failed
+    reason: Forbidden
+  - expression: variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
+    message: the operator may create and delete only the snapshots of ProtectionPolicies,
+      which have the label cask.storage/policy
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: 'dyn(request.operation == ''CREATE'' ? object : oldObject)'
+    name: subject
+  - expression: variables.resource == 'nodes' && request.operation == 'UPDATE'
+    name: updatesNode
+  - expression: dyn(object).metadata
+    name: metadata
+  - expression: dyn(oldObject).metadata
+    name: oldMetadata
+  - expression: dyn(object).?spec.orValue({})
+    name: spec
+  - expression: dyn(oldObject).?spec.orValue({})
+    name: oldSpec
+  - expression: variables.metadata.?annotations.orValue({})
+    name: annotations
+  - expression: variables.oldMetadata.?annotations.orValue({})
+    name: oldAnnotations
+  - expression: variables.spec.?taints.orValue([])
+    name: taints
+  - expression: variables.oldSpec.?taints.orValue([])
+    name: oldTaints
+  - expression: '''node.kubernetes.io/out-of-service'''
+    name: outOfService
+  - expression: '''cask.storage/out-of-service'''
+    name: mark
+  - expression: '''kubernetes.io/csi/csi.cask.storage^'''
+    name: caskVolume
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-csi-controller
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-csi-controller']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - persistentvolumes
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - persistentvolumeclaims
+      - persistentvolumeclaims/status
+    - apiGroups:
+      - storage.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - volumeattachments
+      - volumeattachments/status
+    - apiGroups:
+      - snapshot.storage.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumesnapshots
+      - volumesnapshotcontents
+      - volumesnapshotcontents/status
+    - apiGroups:
+      - groupsnapshot.storage.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumegroupsnapshotcontents
+      - volumegroupsnapshotcontents/status
+  validations:
+  - expression: variables.namespaced || [dyn(object), dyn(oldObject)].all(o, o ==
+      null || o.spec.?csi.?driver.or(o.spec.?attacher).or(o.spec.?driver).orValue('')
+      == 'csi.cask.storage')
+    message: the CSI controller may write only objects of the driver csi.cask.storage
+    reason: Forbidden
+  - expression: '!variables.namespaced || dyn(object).spec.map(f, f).filter(f, f in
+      dyn(object).spec).all(f, dyn(object).spec[?f].orValue(dyn('''')) == dyn(oldObject).spec[?f].orValue(dyn(''''))
+      || [dyn(object).spec[?f].orValue(dyn('''')), dyn(oldObject).spec[?f].orValue(dyn(''''))].all(value,
+      value in variables.empty)) && [''ownerReferences''].all(f, dyn(object).metadata[?f].orValue(dyn(''''))
+      == dyn(oldObject).metadata[?f].orValue(dyn('''')) || [dyn(object).metadata[?f].orValue(dyn('''')),
+      dyn(oldObject).metadata[?f].orValue(dyn(''''))].all(value, value in variables.empty))
+      && dyn(object).metadata.?finalizers.orValue([]).filter(f, !f.startsWith(''provisioner.storage.kubernetes.io/''))
+      == dyn(oldObject).metadata.?finalizers.orValue([]).filter(f, !f.startsWith(''provisioner.storage.kubernetes.io/''))'
+    message: the CSI controller may not change the spec or the owners of a claim or
+      a VolumeSnapshot, or finalizers other than those of csi-provisioner
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: variables.resource in ['persistentvolumeclaims', 'volumesnapshots']
+    name: namespaced
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-secrets
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-operator',
+      'system:serviceaccount:cask-system:cask-csi-controller']
+    name: account
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: cask-system
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - secrets
+  validations:
+  - expression: '(request.operation == ''UPDATE'' || object.type == ''Opaque'') &&
+      object.metadata.name.matches(request.userInfo.username in [''system:serviceaccount:cask-system:cask-operator'']
+      ? ''-(auth|peers)$'' : ''^cask-node-key$'')'
+    message: the operator may write only the Secrets VOLUME-auth and VOLUME-peers,
+      and the CSI controller only cask-node-key, all of type Opaque
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-targets
+spec:
+  policyName: cask-confine-targets
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-nodes
+spec:
+  policyName: cask-confine-nodes
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-operator
+spec:
+  policyName: cask-confine-operator
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-csi-controller
+spec:
+  policyName: cask-confine-csi-controller
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-secrets
+spec:
+  policyName: cask-confine-secrets
+  validationActions:
+  - Deny
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -94,9 +94,9 @@
 // that they start.
 package kube
 
-// A role cannot name one volume's object without being made for that volume, and
-// an operator that may make roles and bindings is worse than targets that can
-// write each other's status: so all targets share one service account.
+// All targets share one service account, so that the operator needs no right to
+// create roles. The chart's policy cask-confine-targets limits each to its own
+// volume, by the name of its pod, and to the fields that are a target's.
 //
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes/status,verbs=update

@@ -177,6 +177,12 @@ changedBlocks:
   image: ""
   tlsSecret: cask-changed-blocks
 
+# ValidatingAdmissionPolicies that confine Cask's service accounts: a target to its volume,
+# a node to its own entries, the operator and the CSI controller to Cask's objects. Turn
+# them off only in a cluster that forbids such policies.
+admissionPolicies:
+  enabled: true
+
 # NetworkPolicies that close all ports of Cask's pods, except those that are needed. Both
 # lists contain NetworkPolicyPeers, for example {ipBlock: {cidr: 10.0.0.0/8}}. An empty
 # list allows everyone. metricsFrom can read metrics. hostsFrom can connect to volumes: it

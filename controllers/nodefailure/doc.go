@@ -53,7 +53,8 @@
 package nodefailure
 
 // Nodes: create and delete are for the Node that exists for a moment, patch is for the
-// taint that releases up to 05856d3 left, nodes/status for volumesInUse.
+// taint that releases up to 05856d3 left, nodes/status for volumesInUse. The chart's
+// policy cask-confine-operator refuses other writes to Nodes and pods.
 //
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list;watch;patch;create;delete
 // +kubebuilder:rbac:groups="",resources=nodes/status,verbs=patch

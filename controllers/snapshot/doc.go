@@ -25,7 +25,7 @@
 // Concurrency: one pass for each Snapshot at a time, by controller-runtime.
 package snapshot
 
-// +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch;update;patch;delete
-// +kubebuilder:rbac:groups=cask.storage,resources=snapshots/status,verbs=update;patch
+// +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch;update;delete
+// +kubebuilder:rbac:groups=cask.storage,resources=snapshots/status,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch
 // +kubebuilder:rbac:groups=apiextensions.k8s.io,resources=customresourcedefinitions,verbs=get,resourceNames=snapshots.cask.storage

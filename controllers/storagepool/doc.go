@@ -10,8 +10,8 @@
 // Concurrency: one pass for each StoragePool at a time, by controller-runtime.
 package storagepool
 
-// +kubebuilder:rbac:groups=cask.storage,resources=storagepools,verbs=get;list;watch;create;update;patch
-// +kubebuilder:rbac:groups=cask.storage,resources=storagepools/status,verbs=update;patch
+// +kubebuilder:rbac:groups=cask.storage,resources=storagepools,verbs=get;list;watch;create;patch
+// +kubebuilder:rbac:groups=cask.storage,resources=storagepools/status,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=storagepools/finalizers,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list;watch

@@ -81,7 +81,7 @@
 package volume
 
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch;update;patch;delete
-// +kubebuilder:rbac:groups=cask.storage,resources=volumes/status,verbs=update;patch
+// +kubebuilder:rbac:groups=cask.storage,resources=volumes/status,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes/finalizers,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=storagepools,verbs=get;list;watch
 // +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch

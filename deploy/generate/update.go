@@ -18,7 +18,7 @@ import (
 
 // installOrder lists the templates of cask-operator.yaml. The guards come last, so that they
 // still apply while `kubectl delete -f` deletes the objects before them.
-var installOrder = []string{"namespace", "crds", "rbac", "openshift", "priorities", "operator", "csi-driver", "csi-controller", "csi-node", "attach", "guards"}
+var installOrder = []string{"namespace", "crds", "rbac", "admission", "openshift", "priorities", "operator", "csi-driver", "csi-controller", "csi-node", "attach", "guards"}
 
 // updateRepository writes the chart's copies and defaults, and then the manifests.
 func updateRepository(helm chart.Helm, o *options) error {

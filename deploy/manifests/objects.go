@@ -54,6 +54,9 @@ func (p Params) Groups(g Generated) []Group {
 }
 
 func groupOf(o client.Object) string {
+	if o.GetLabels()["app.kubernetes.io/component"] == "cask-confine" {
+		return "rbac"
+	}
 	switch kindOf(o) {
 	case "Namespace", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding":
 		return ""

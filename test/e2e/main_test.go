@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// runTests runs the tests, and then checks that everything they created has gone.
+// runTests runs the tests, and then checks that everything they created has gone, and that no
+// admission policy has refused a write of Cask's programs.
 func runTests(m *testing.M) error {
 	kubeconfig := os.Getenv("KUBECONFIG")
 	if kubeconfig == "" {
@@ -40,6 +41,10 @@ func runTests(m *testing.M) error {
 	if err != nil {
 		return err
 	}
+	denials, err := countDenials()
+	if err != nil {
+		return err
+	}
 	finish, err := markLabUnfinished()
 	if err != nil {
 		return err
@@ -48,7 +53,7 @@ func runTests(m *testing.M) error {
 	if err := errors.Join(stopLoad(), awaitNoLeftovers(before)); err != nil {
 		return err
 	}
-	return finish()
+	return errors.Join(checkDenials(denials), finish())
 }
 
 // markLabUnfinished creates a locked file in the lab. An interrupted run can leave nodes

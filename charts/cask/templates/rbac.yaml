@@ -1,3 +1,4 @@
+{{- /* admission.yaml confines these rights further. */}}
 {{- /* cask-replica and cask-attach have no role: they never call the API server. */}}
 {{- range list "cask-operator" "cask-target" "cask-replica" "cask-ioc" "cask-csi-controller" "cask-csi-node" "cask-attach" }}
 ---
@@ -48,7 +49,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [cask.storage]
     resources: [volumes/status, storagepools/status]
-    verbs: [patch, update]
+    verbs: [patch]
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
@@ -65,13 +66,13 @@ rules:
   # The driver.
   - apiGroups: [cask.storage]
     resources: [volumes]
-    verbs: [get, list, watch, create, update, patch, delete]
+    verbs: [get, list, create, update, delete]
   - apiGroups: [cask.storage]
     resources: [snapshots]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, create, delete]
   - apiGroups: [cask.storage]
     resources: [storagepools]
-    verbs: [get, list, watch]
+    verbs: [list]
   # csi-provisioner, csi-attacher and csi-resizer.
   - apiGroups: [""]
     resources: [nodes]
@@ -87,7 +88,7 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [events]
-    verbs: [get, list, watch, create, update, patch]
+    verbs: [list, watch, create, update, patch]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses, csinodes, volumeattributesclasses]
     verbs: [get, list, watch]

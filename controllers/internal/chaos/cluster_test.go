@@ -83,6 +83,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		processes: map[types.UID]*process{}, troubles: map[string]trouble{}, contents: map[types.UID]*snapshotContent{}}
 	w.core = typedcorev1.NewForConfigOrDie(cfg).RESTClient()
 	w.install()
+	apitest.ForbidDenials(t, cfg)
 	w.installPolicy()
 	apitest.StartProgram(t, cfg, "kube-scheduler")
 	apitest.StartProgram(t, cfg, "kube-controller-manager", "--pvclaimbinder-sync-period=1s",
@@ -149,15 +150,15 @@ func (w *world) background(run func(context.Context) error) (stop func()) {
 	}
 }
 
-func (w *world) newManager(account string, o manager.Options) manager.Manager {
+func (w *world) newManager(cfg *rest.Config, o manager.Options) manager.Manager {
 	o.Controller.SkipNameValidation = ptr.To(true)
-	mgr, err := ctrl.NewManager(w.as(account), o)
+	mgr, err := ctrl.NewManager(cfg, o)
 	w.must(err)
 	return mgr
 }
 
 func (w *world) startOperator() {
-	mgr := w.newManager("cask-operator", manager.Options{
+	mgr := w.newManager(w.as("cask-operator"), manager.Options{
 		Scheme: controllers.Scheme(), Cache: controllers.Cache(v1alpha1.Namespace), Metrics: server.Options{BindAddress: "0"}})
 	w.must(controllers.Setup(mgr, controllers.Options{Settings: controllers.DefaultSettings(), NodeFailureGrace: 8 * time.Second}))
 	w.stopOperator = w.background(mgr.Start)
@@ -189,7 +190,7 @@ func (w *world) addNode() {
 		Spec: coordinationv1.LeaseSpec{LeaseDurationSeconds: ptr.To[int32](1 << 20), RenewTime: ptr.To(metav1.NowMicro())}}))
 	w.must(w.api.Create(w.Context(), readyNode(n.name)))
 	w.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n.name}}, `{"spec":{"taints":null}}`) // admission adds not-ready
-	mgr := w.newManager("cask-ioc", poolnode.Options(poolName))
+	mgr := w.newManager(apitest.InPod(w.as("cask-ioc"), "ioc-"+n.name, n.name), poolnode.Options(poolName))
 	agent, err := poolnode.Setup(mgr, ioc.FileConfig{Dir: dir, Pool: poolName, Node: n.name, Log: quiet}, n.gate)
 	w.must(err)
 	stop := w.background(mgr.Start)

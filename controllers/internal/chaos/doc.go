@@ -1,9 +1,9 @@
 // Package chaos is a random test of the control plane against people and tools. It has only tests.
 //
-// These parts are real: the API server with Cask's RBAC and the eviction API; the scheduler;
-// Kubernetes' controllers for Deployments, disruption budgets, garbage collection and
-// PersistentVolumes; the operator; a pool agent for each node, on a directory; the CSI
-// controller; and the code with which a target reads and writes its Volume and Snapshots.
+// These parts are real: the API server with Cask's RBAC, its admission policies and the eviction
+// API; the scheduler; Kubernetes' controllers for Deployments, disruption budgets, garbage
+// collection and PersistentVolumes; the operator; a pool agent for each node, on a directory;
+// the CSI controller; and the code with which a target reads and writes its Volume and Snapshots.
 //
 // Stand-ins play the kubelet, the provisioner, the attacher, the snapshotter, the replication and
 // the applications. They know only what the real parts know: a pod needs its Secrets and its

@@ -16,6 +16,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/authority/kube"
+	"github.com/cask-storage/cask/controllers/internal/apitest"
 	"github.com/cask-storage/cask/internal/rules/placement"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/ioc"
@@ -105,7 +106,8 @@ type link struct {
 func (w *world) newLeader(pod *corev1.Pod, p *process) *leader {
 	l := &leader{w: w, process: p, name: pod.Labels[v1alpha1.LabelVolume], links: map[quorum.ReplicaID]*link{}, calls: make(chan func())}
 	var err error
-	l.authority, err = kube.New(kube.Options{Config: w.as("cask-target"), Volume: l.name, Pod: pod.Name, Node: pod.Spec.NodeName, Log: quiet})
+	cfg := apitest.InPod(w.as("cask-target"), pod.Name, pod.Spec.NodeName)
+	l.authority, err = kube.New(kube.Options{Config: cfg, Volume: l.name, Pod: pod.Name, Node: pod.Spec.NodeName, Log: quiet})
 	w.must(err)
 	return l
 }

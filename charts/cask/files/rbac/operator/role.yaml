@@ -72,37 +72,39 @@ rules:
   - cask.storage
   resources:
   - protectionpolicies/status
+  - snapshots/status
   - storagepools/finalizers
+  - storagepools/status
   - volumes/finalizers
+  - volumes/status
   verbs:
   - update
 - apiGroups:
   - cask.storage
   resources:
   - snapshots
-  - volumes
   verbs:
   - delete
   - get
   - list
-  - patch
   - update
   - watch
-- apiGroups:
-  - cask.storage
-  resources:
-  - snapshots/status
-  - storagepools/status
-  - volumes/status
-  verbs:
-  - patch
-  - update
 - apiGroups:
   - cask.storage
   resources:
   - storagepools
   verbs:
   - create
+  - get
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - volumes
+  verbs:
+  - delete
   - get
   - list
   - patch

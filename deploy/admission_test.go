@@ -73,6 +73,9 @@ func TestAdmission(t *testing.T) {
 
 // testLargePool: the policy stays within the API server's cost limit for expressions.
 func (c *confinedCluster) testLargePool(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long test: the API server takes several CPU seconds for such an object")
+	}
 	var nodes []string
 	for i := range 2000 {
 		nodes = append(nodes, fmt.Sprintf(`{"name": "node-%d", "ready": true, "free": "1Ti"}`, i))
@@ -138,7 +141,8 @@ func (c *confinedCluster) installRights(t *testing.T) {
 	for name, o := range render(t, release{chart: chartDir, namespace: confinedNamespace, values: "snapshotController: {enabled: true}"}) {
 		kind, _, _ := strings.Cut(name, "/")
 		isRight := kind == "ServiceAccount" || strings.Contains(kind, "Role") || strings.HasPrefix(kind, "ValidatingAdmissionPolicy")
-		if isRight || kind == "CustomResourceDefinition" {
+		isUsedKind := kind == "CustomResourceDefinition" && !strings.Contains(name, "classes.") && !strings.Contains(name, "protectionpolicies.")
+		if isRight || isUsedKind {
 			must(t, c.Create(t.Context(), o))
 		}
 	}

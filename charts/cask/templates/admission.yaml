@@ -249,7 +249,7 @@ spec:
       message: the CSI controller may not change the spec or the owners of a claim or a VolumeSnapshot, or finalizers other than those of csi-provisioner
       reason: Forbidden
 ---
-{{- /* Whoever may create and read any Secret can get the token of each service account in the namespace. */}}
+{{- /* An account that may create and read any Secret can get the token of each service account in the namespace. */}}
 {{ include "cask.policy" (list . "cask-confine-secrets") }}
 spec:
   failurePolicy: Fail

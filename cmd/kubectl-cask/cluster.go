@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -21,6 +22,7 @@ import (
 // commands are the constructors of the subcommands that speak to a cluster.
 var commands = []func(cl *cluster) *cobra.Command{
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
+	preflightCommand, uninstallCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.
@@ -34,11 +36,8 @@ type cluster struct {
 	reader client.Reader // set by tests
 }
 
-// connect returns a client, and fills in the namespace.
-func (c *cluster) connect() (client.Reader, error) {
-	if c.reader != nil {
-		return c.reader, nil
-	}
+// loadConfig reads the kubeconfig, and fills in the namespace.
+func (c *cluster) loadConfig() (*rest.Config, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = c.kubeconfig
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: c.context})
@@ -50,6 +49,18 @@ func (c *cluster) connect() (client.Reader, error) {
 		if c.namespace, _, err = loader.Namespace(); err != nil {
 			return nil, fmt.Errorf("kubeconfig: %w", err)
 		}
+	}
+	return cfg, nil
+}
+
+// connect returns a client, and fills in the namespace.
+func (c *cluster) connect() (client.Reader, error) {
+	if c.reader != nil {
+		return c.reader, nil
+	}
+	cfg, err := c.loadConfig()
+	if err != nil {
+		return nil, err
 	}
 	s := runtime.NewScheme()
 	if err := explain.AddToScheme(s); err != nil {

@@ -1,0 +1,162 @@
+package checks
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/findings"
+	"github.com/cask-storage/cask/internal/rules/pv"
+	"github.com/cask-storage/cask/internal/rules/removal"
+)
+
+const annotationHelmRelease = "meta.helm.sh/release-name"
+
+var (
+	kindCRD     = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
+	kindBinding = schema.GroupVersionKind{Group: "admissionregistration.k8s.io", Version: "v1", Kind: "ValidatingAdmissionPolicyBinding"}
+	kindBudget  = schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"}
+)
+
+// Uninstall reports what an uninstall would stop, leave or delete. It only reads. namespace is
+// where to look for Cask first.
+func Uninstall(ctx context.Context, cfg *rest.Config, namespace string) (*Report, error) {
+	r, err := connect(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	s := &removal.State{Namespace: namespace}
+	if operator, found := r.findOperator(ctx, namespace); found == present {
+		s.Installed, s.Namespace, s.HelmRelease = true, operator.Namespace, operator.Annotations[annotationHelmRelease]
+	}
+	r.gatherProtection(ctx, s)
+	r.gatherLeftovers(ctx, s)
+	s.Volumes = r.listVolumes(ctx)
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("read the cluster: %w", context.Cause(ctx))
+	}
+	s.Unread = r.unread
+	var found findings.Set
+	removal.Check(s, &found)
+	return reportUninstall(s, r.version, found.Sorted()), nil
+}
+
+func reportUninstall(s *removal.State, version string, found []findings.Finding) *Report {
+	r := &Report{Result: findings.Worst(found), Kubernetes: version, Namespace: s.Namespace, Installed: s.Installed, Findings: found, heading: "Nothing was changed."}
+	switch {
+	case r.Result == findings.Error && (s.Installed || len(s.Unread) > 0):
+		r.verdict = "Do not uninstall yet: remove what the errors name while Cask runs."
+	case r.Result == findings.Error:
+		r.verdict = "Data is left. Install Cask again to use or delete it."
+	case r.Result == findings.NotChecked:
+		r.verdict = "Not everything was checked, so an uninstall may stop or leave more."
+	case s.Installed:
+		r.verdict = "No volume or pool is left. To uninstall, run: " + removal.Command(s)
+	default:
+		r.verdict = "No volume or pool is left."
+	}
+	return r
+}
+
+// gatherProtection finds the CRDs, and whether an uninstall would keep them.
+func (r *reader) gatherProtection(ctx context.Context, s *removal.State) {
+	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies"} {
+		crd, found := r.getMetadata(ctx, kindCRD, client.ObjectKey{Name: resource + "." + v1alpha1.GroupVersion.Group})
+		if found != present {
+			continue
+		}
+		s.CRDs = append(s.CRDs, crd.Name)
+		ofRelease := s.HelmRelease != "" && crd.Annotations[annotationHelmRelease] == s.HelmRelease
+		s.Unprotected = s.Unprotected || (ofRelease && crd.Annotations["helm.sh/resource-policy"] != "keep")
+	}
+	if s.Installed && s.HelmRelease == "" {
+		_, guard := r.getMetadata(ctx, kindBinding, client.ObjectKey{Name: "cask-keeps-volumes"})
+		s.Unprotected = guard == absent
+	}
+}
+
+func (r *reader) listNames(ctx context.Context, q query) (names []string) {
+	visit(ctx, r, q, func(o *metav1.PartialObjectMetadata) { names = append(names, o.Name) })
+	return names
+}
+
+func (r *reader) gatherLeftovers(ctx context.Context, s *removal.State) {
+	visit(ctx, r, all("storagepools", &v1alpha1.StoragePoolList{}), func(p *v1alpha1.StoragePool) {
+		s.Pools = append(s.Pools, removal.Pool{Name: p.Name, Directory: p.Spec.Directory, Nodes: len(p.Status.Nodes), Disks: p.Spec.Devices != nil})
+	})
+	s.Snapshots = r.listNames(ctx, all("snapshots", metadataOf(v1alpha1.GroupVersion.WithKind("Snapshot"))))
+	s.DrainGuards = r.listNames(ctx, all("poddisruptionbudgets", metadataOf(kindBudget), client.InNamespace(s.Namespace), client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleGuard}))
+	visit(ctx, r, all("protectionpolicies", metadataOf(v1alpha1.GroupVersion.WithKind("ProtectionPolicy"))), func(o *metav1.PartialObjectMetadata) {
+		s.Policies = append(s.Policies, o.Namespace+"/"+o.Name)
+	})
+	storageClasses, _ := r.listClasses(ctx)
+	for _, c := range storageClasses {
+		s.StorageClasses = append(s.StorageClasses, c.Name)
+	}
+	classes := &unstructured.UnstructuredList{}
+	classes.SetGroupVersionKind(kindVolumeSnapshot.GroupVersion().WithKind("VolumeSnapshotClassList"))
+	visit(ctx, r, all("volumesnapshotclasses", classes), func(c *unstructured.Unstructured) {
+		if c.Object["driver"] == v1alpha1.DriverName {
+			s.SnapshotClasses = append(s.SnapshotClasses, c.GetName())
+		}
+	})
+	var controller appsv1.Deployment
+	r.get(ctx, "deployments", client.ObjectKey{Namespace: s.Namespace, Name: "snapshot-controller"}, &controller)
+	s.SnapshotController = controller.Labels[labelName] == "cask"
+}
+
+// listVolumes returns all Volumes with their claims and pods.
+func (r *reader) listVolumes(ctx context.Context) []removal.Volume {
+	var volumes []removal.Volume
+	byName := map[string]int{}
+	visit(ctx, r, all("volumes", &v1alpha1.VolumeList{}), func(v *v1alpha1.Volume) {
+		volume := removal.Volume{Name: v.Name, InUse: v.InUse()}
+		for _, a := range v.Attachments() {
+			volume.Nodes = append(volume.Nodes, a.Node)
+		}
+		byName[v.Name], volumes = len(volumes), append(volumes, volume)
+	})
+	if len(volumes) == 0 {
+		return nil
+	}
+	byClaim := map[string]*removal.Volume{}
+	visit(ctx, r, all("persistentvolumes", &corev1.PersistentVolumeList{}), func(p *corev1.PersistentVolume) {
+		i, ours := byName[pv.VolumeOf(p)]
+		if !ours {
+			return
+		}
+		v := &volumes[i]
+		v.Retained = v.Retained || p.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+		if claim := p.Spec.ClaimRef; claim != nil && p.Status.Phase == corev1.VolumeBound {
+			v.Claim = claim.Namespace + "/" + claim.Name
+			byClaim[v.Claim] = v
+		}
+	})
+	r.addPods(ctx, byClaim)
+	return volumes
+}
+
+// addPods adds the pods that have not ended to the volumes of their claims.
+func (r *reader) addPods(ctx context.Context, byClaim map[string]*removal.Volume) {
+	if len(byClaim) == 0 {
+		return
+	}
+	visit(ctx, r, all("pods", &corev1.PodList{}), func(p *corev1.Pod) {
+		if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+			return
+		}
+		for _, mounted := range p.Spec.Volumes {
+			if v := byClaim[p.Namespace+"/"+pv.ClaimOf(p, mounted)]; v != nil {
+				v.Pods = append(v.Pods, p.Name)
+			}
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -58,7 +59,11 @@ func (g *gatherer) gather(ctx context.Context) error {
 	var ns corev1.Namespace
 	g.noNamespace = g.get(ctx, "namespaces", client.ObjectKey{Name: s.Namespace}, &ns) == absent
 	s.PodSecurity = ns.Labels[labelPodSecurity]
-	pools := visit(ctx, g.reader, all("storagepools", &v1alpha1.StoragePoolList{}), func(p *v1alpha1.StoragePool) { s.Pools = append(s.Pools, *p) })
+	pools := visit(ctx, g.reader, all("storagepools", &v1alpha1.StoragePoolList{}), func(p *v1alpha1.StoragePool) {
+		if p.DeletionTimestamp == nil { // otherwise it takes no replicas
+			s.Pools = append(s.Pools, *p)
+		}
+	})
 	s.NoPools = pools != unknown && len(s.Pools) == 0
 	var classes presence
 	if s.Classes, classes = g.listClasses(ctx); classes != unknown && len(s.Classes) == 0 {
@@ -162,9 +167,7 @@ func (g *gatherer) gatherNodePods(ctx context.Context, component string) {
 	pods := all("pods", &corev1.PodList{}, client.InNamespace(g.state.Namespace), client.MatchingLabels{labelName: "cask", labelComponent: component})
 	if visit(ctx, g.reader, pods, func(p *corev1.Pod) {
 		node := p.Spec.NodeName
-		ready[node] = ready[node] || slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-		})
+		ready[node] = ready[node] || isUp(p, time.Now())
 		why[node] = cmp.Or(findWaiting(p).Reason, string(p.Status.Phase))
 	}) == unknown {
 		return
@@ -177,6 +180,19 @@ func (g *gatherer) gatherNodePods(ctx context.Context, component string) {
 			n.DownPods[component] = cmp.Or(why[n.Name], "there is no pod")
 		}
 	}
+}
+
+// readinessDelay covers the first readiness probe of cask-attach, which runs every 30 seconds.
+const readinessDelay = time.Minute
+
+// isUp reports whether a pod is ready, or has only just started.
+func isUp(p *corev1.Pod, now time.Time) bool {
+	ready := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+	return ready || slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.RestartCount == 0 && c.State.Running != nil && now.Sub(c.State.Running.StartedAt.Time) < readinessDelay
+	})
 }
 
 // findCiliumBlock reports whether Cilium is known to keep nodes away from targets.

@@ -96,8 +96,8 @@ func readOutcome(p *corev1.Pod) (*preflight.Facts, *preflight.Failure) {
 	return nil, nil
 }
 
-// describeStatus returns one line without the pod's name, so that nodes with the same cause can be grouped.
-func describeStatus(p *corev1.Pod, reason, message string) string {
-	message = strings.ReplaceAll(strings.Join(strings.Fields(message), " "), p.Name, probeName)
+// describeStatus returns one line without the object's name, so that nodes with the same cause can be grouped.
+func describeStatus(o metav1.Object, reason, message string) string {
+	message = strings.ReplaceAll(strings.Join(strings.Fields(message), " "), o.GetName(), probeName)
 	return reason + ": " + cmp.Or(message, "no message")
 }

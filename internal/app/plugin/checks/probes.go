@@ -199,5 +199,5 @@ func (p *prober) remove(ctx context.Context, o client.Object) {
 	defer p.mu.Unlock()
 	p.left.Add(findings.Problem{Severity: findings.Warning, Check: "ProbeLeft", Kind: "Object", What: "These pods or namespaces of the probe could not be deleted.",
 		Remedy: fmt.Sprintf("`kubectl delete pods,namespaces --all-namespaces -l %s=%s`", labelComponent, probeName)},
-		findings.Object{Name: o.GetName(), Detail: strings.ReplaceAll(err.Error(), o.GetName(), probeName)})
+		findings.Object{Name: o.GetName(), Detail: describeStatus(o, "not deleted", err.Error())})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/cask-storage/cask/csi/registration"
 	"github.com/cask-storage/cask/csi/runnable"
 	"github.com/cask-storage/cask/internal/app/csid/freezer"
+	"github.com/cask-storage/cask/internal/app/csid/reporter"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
@@ -52,7 +53,8 @@ func (n Node) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: agent.NewClient(n.AttachSocket), Log: n.Log,
+	attacher := agent.NewClient(n.AttachSocket)
+	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: attacher, Log: n.Log,
 		TrimEvery: n.TrimInterval, Untrimmed: filepath.Join(n.KubeletDir, "plugins", n.Name, "untrimmed"),
 		Frozen: filepath.Join(n.KubeletDir, "plugins", n.Name, "frozen")}
 	parts := []runnable.Runnable{n.probes("csi-node")}
@@ -63,6 +65,7 @@ func (n Node) Run(ctx context.Context) error {
 		o.Owner = ownership.Reader{Client: api}.Owner
 		o.OpenKeys = nodekeys.Store{Client: api, Namespace: n.Namespace}.Open
 		parts = append(parts, n.recorder(api, &o)...)
+		parts = append(parts, &reporter.Reporter{Client: api, Agent: attacher, Namespace: n.Namespace, Node: n.Node, Log: n.Log})
 	}
 	server := node.New(o)
 	if api != nil {

@@ -101,6 +101,7 @@ func healthy() *world {
 		w.nodes = append(w.nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}, Status: corev1.NodeStatus{
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}})
 	}
+	w.events = append(w.events, reportOf("n1", "a1"))
 	return w
 }
 

@@ -7,6 +7,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 )
 
 // Facts is what the API server knows about one volume.
@@ -24,6 +25,8 @@ type Facts struct {
 	Events    []corev1.Event // about Claim, PV and Volume, oldest first
 
 	PodWarnings map[string]corev1.Event // the newest about each of Pods that is pending, by its name
+
+	Paths map[string]attachments.Attachment // by node; only those that their nodes have reported
 }
 
 func (f *Facts) node(name string) *corev1.Node {

@@ -50,6 +50,7 @@ func Write(w io.Writer, f *Facts) error {
 	if f.Volume != nil {
 		p.replicas(f)
 		p.target(f)
+		p.paths(f)
 		p.source(f.Volume)
 		p.conditions(f)
 	}

@@ -1,0 +1,45 @@
+package explain
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cask-storage/cask/csi/publishcontext"
+	"github.com/cask-storage/cask/internal/rules/attachments"
+)
+
+// gatherPaths reads how the nodes have attached the volume. A user who may not read that
+// still gets the rest.
+func (g *gatherer) gatherPaths(ctx context.Context) error {
+	v := g.facts.Volume
+	if v == nil {
+		return nil
+	}
+	g.facts.Paths = map[string]attachments.Attachment{}
+	for _, a := range v.Attachments() {
+		var event corev1.Event
+		_, err := g.get(ctx, client.ObjectKey{Namespace: g.facts.System, Name: attachments.EventName(a.Node)}, &event)
+		if err != nil && !apierrors.IsForbidden(err) {
+			return err
+		}
+		report, _ := attachments.Decode(&event)
+		if path, found := report.Find(v.Name, publishcontext.HostNQN(a.Node, a.ID)); found {
+			g.facts.Paths[a.Node] = path
+		}
+	}
+	return nil
+}
+
+// paths prints the path of each attachment, and the reason for it.
+func (p *printer) paths(f *Facts) {
+	for _, a := range f.Volume.Attachments() {
+		if path, known := f.Paths[a.Node]; known {
+			p.line("  path on node %s: %s (%s)", a.Node, path.Path, oneLine(path.Why))
+		} else {
+			p.line("  path on node %s: not reported", a.Node)
+		}
+	}
+}

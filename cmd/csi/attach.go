@@ -10,11 +10,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/cask-storage/cask/internal/app/attachd"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/pkg/attach"
@@ -42,7 +44,7 @@ func attachCommand(l *logs.Options) *cobra.Command {
 			a.Child = func(dir string) *exec.Cmd {
 				return self(append([]string{childCommand().Use, "--dir", dir}, l.Args()...)...)
 			}
-			a.Log = logger("agent")
+			a.Log, a.Identity = logger("agent"), podIdentity()
 			return a.Run(c.Context())
 		},
 	}
@@ -53,6 +55,12 @@ func attachCommand(l *logs.Options) *cobra.Command {
 	c.Flags().DurationVar(&a.DrainTimeout, "drain-timeout", 0, "how long to wait after SIGTERM for volumes to be detached; 0 means no limit")
 	c.Flags().BoolVar(&alone, "alone", false, "run the agent itself, without its supervisor")
 	return c
+}
+
+// podIdentity reads what the chart passes to an attach pod. A retired pod has no generation.
+func podIdentity() agent.Identity {
+	generation, _ := strconv.ParseInt(os.Getenv(attachments.EnvGeneration), 10, 64)
+	return agent.Identity{Pod: os.Getenv("POD_NAME"), Generation: generation}
 }
 
 // self starts this program again.

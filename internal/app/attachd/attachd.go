@@ -47,6 +47,8 @@ type Agent struct {
 	// Child makes the command of a process that runs Child on a directory.
 	Child func(dir string) *exec.Cmd
 	Log   *slog.Logger
+	// Identity lets the agent take over from the one in an older pod.
+	Identity agent.Identity
 }
 
 // Run serves until ctx ends and no volume is attached any more.
@@ -57,7 +59,8 @@ func (a Agent) Run(ctx context.Context) error {
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	server, err := agent.New(life, agent.Options{RunDir: a.RunDir, Choose: a.Path, Kernel: kernel, Child: a.Child, Log: a.Log})
+	server, err := agent.New(life, agent.Options{RunDir: a.RunDir, Choose: a.Path, Kernel: kernel, Child: a.Child, Log: a.Log,
+		Identity: a.Identity, StopWaiting: ctx.Done()})
 	if err != nil {
 		return err
 	}

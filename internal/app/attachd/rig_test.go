@@ -35,6 +35,7 @@ const (
 	processEnv = "CASK_TEST_PROCESS"
 	pathEnv    = "CASK_TEST_PATH" // the agent's choice of a path; user space if empty
 	devEnv     = "CASK_TEST_DEV"  // the agent's /dev
+	podEnv     = "CASK_TEST_POD"  // the generation of the agent's pod, which is also its name
 )
 
 // TestMain is also the processes under test, which are real: the arguments are which
@@ -59,7 +60,9 @@ func process(ctx context.Context, log *slog.Logger) error {
 	case "agent":
 		child := func(dir string) *exec.Cmd { return self("child", dir) }
 		path, dev := cmp.Or(os.Getenv(pathEnv), agent.ChooseUser), cmp.Or(os.Getenv(devEnv), "/dev")
-		return Agent{RunDir: os.Args[2], Path: path, Sysfs: "/sys", Dev: dev, Child: child, Log: log}.Run(ctx)
+		generation, _ := strconv.ParseInt(os.Getenv(podEnv), 10, 64)
+		id := agent.Identity{Pod: os.Getenv(podEnv), Generation: generation}
+		return Agent{RunDir: os.Args[2], Path: path, Sysfs: "/sys", Dev: dev, Child: child, Log: log, Identity: id}.Run(ctx)
 	case "child":
 		return Child{Dir: os.Args[2], Helper: []string{"/proc/self/exe", "helper"}, Log: log}.Run(ctx)
 	}
@@ -126,6 +129,12 @@ type attacher struct {
 
 func startAttach(t *testing.T, dir string) *attacher {
 	t.Helper()
+	return startPod(t, dir, "")
+}
+
+// startPod returns when the agent of this pod serves.
+func startPod(t *testing.T, dir, pod string) *attacher {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: FUSE and loop devices")
 	}
@@ -134,6 +143,7 @@ func startAttach(t *testing.T, dir string) *attacher {
 	}
 	a := &attacher{t: t, dir: dir, client: agent.NewClient(filepath.Join(dir, "agent.sock"))}
 	a.cmd = self("supervisor", dir)
+	a.cmd.Env = append(a.cmd.Env, podEnv+"="+pod)
 	if !testing.Verbose() {
 		a.cmd.Stderr = nil
 	}
@@ -142,8 +152,8 @@ func startAttach(t *testing.T, dir string) *attacher {
 	}
 	t.Cleanup(a.killAll)
 	a.wait("the agent answers", func() bool {
-		_, err := a.client.List(t.Context())
-		return err == nil
+		id, err := a.client.Identify(t.Context())
+		return err == nil && id.Pod == pod
 	})
 	return a
 }

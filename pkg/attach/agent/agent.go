@@ -59,6 +59,10 @@ type Options struct {
 	// with Ready and Secrets as its descriptors ReadyFD and SecretsFD.
 	Child func(dir string) *exec.Cmd
 	Log   *slog.Logger
+	// Identity lets the agent start beside those of other pods.
+	Identity Identity
+	// StopWaiting, when closed, makes New fail if it waits for another agent. It may be nil.
+	StopWaiting <-chan struct{}
 }
 
 // The descriptors of ChildOptions.Ready and Secrets in a child.
@@ -83,9 +87,11 @@ type Agent struct {
 	wg     sync.WaitGroup // one for each watcher
 
 	volumes keylock.Set
+	earlier predecessors
 
 	mu       sync.Mutex
 	attached map[string]*attachment // by volume; guarded by mu
+	adding   int                    // attachments in progress; guarded by mu
 	draining bool                   // guarded by mu
 }
 
@@ -109,7 +115,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	if err := os.MkdirAll(o.RunDir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the run directory: %w", err)
 	}
-	lock, err := lockDir(o.RunDir)
+	lock, err := claimRunDir(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -121,19 +127,6 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	return a, nil
 }
 
-// lockDir keeps a second agent out.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("open the lock: %w", err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("run directory %s belongs to another agent that still runs; stop it first: %w", dir, err)
-	}
-	return f, nil
-}
-
 // Close stops watching. Attachments stay.
 func (a *Agent) Close() error {
 	a.cancel()
@@ -143,10 +136,19 @@ func (a *Agent) Close() error {
 
 // Serve answers on the run directory's socket until ctx is done.
 func (a *Agent) Serve(ctx context.Context) error {
-	l, err := listen(filepath.Join(a.opt.RunDir, "agent.sock"))
+	own := newSocketPath(a.opt.RunDir)
+	l, err := listen(own)
 	if err != nil {
 		return err
 	}
+	if err := a.publish(own); err != nil {
+		return errors.Join(fmt.Errorf("publish the socket: %w", err), l.Close())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { a.keepPublished(ctx, own) }) // ends with ctx
 	return serveHTTP(ctx, l, a.routes())
 }
 
@@ -172,7 +174,18 @@ func (a *Agent) routes() http.Handler {
 	m.HandleFunc("GET /v1/attachments", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, a.List(r.Context()), nil)
 	})
+	m.HandleFunc("GET /v1/identity", func(w http.ResponseWriter, _ *http.Request) { answer(w, a.identity(), nil) })
 	return m
+}
+
+// identity has no generation once the agent is ending, so that any other pod can take over.
+func (a *Agent) identity() Identity {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.draining {
+		return Identity{Pod: a.opt.Identity.Pod}
+	}
+	return a.opt.Identity
 }
 
 // Attach gives a volume a device. The same again returns the same; another
@@ -187,6 +200,12 @@ func (a *Agent) Attach(ctx context.Context, r Request) (Info, error) {
 		return Info{}, fmt.Errorf("volume %s: %w: another operation is in progress: %w", s.Volume, ErrBusy, err)
 	}
 	defer unlock()
+	if a.isReplaced() {
+		return Info{}, fmt.Errorf("volume %s: %w: a newer attach agent has just taken over; try again", s.Volume, ErrBusy)
+	}
+	if err := a.adoptLate(ctx, s.Volume); err != nil {
+		return Info{}, err
+	}
 	if t := a.get(s.Volume); t != nil {
 		i, err := a.info(ctx, t)
 		if t.rec.Spec == s && !i.Link.Lost {
@@ -197,7 +216,13 @@ func (a *Agent) Attach(ctx context.Context, r Request) (Info, error) {
 			return Info{}, fmt.Errorf("volume %s is still attached as %s: %w", s.Volume, t.rec.Spec.HostNQN, err)
 		}
 	}
-	if err := a.room(s.Volume); err != nil {
+	done, err := a.reserve(s.Volume)
+	if err != nil {
+		return Info{}, err
+	}
+	defer done()
+	// An earlier agent that still remembers the volume would later clean up its directory.
+	if err := a.earlier.detach(ctx, DetachRequest{Volume: s.Volume}); err != nil {
 		return Info{}, err
 	}
 	t, err := a.add(ctx, r)
@@ -217,21 +242,25 @@ func (a *Agent) add(ctx context.Context, r Request) (*attachment, error) {
 	}
 	err := a.addKernel(ctx, t, r)
 	if errors.Is(err, ErrNoKernel) && (a.opt.Choose != ChooseKernel || s.Frontend == FrontendISCSI) {
-		t.rec.Path, t.rec.Why = PathUser, err.Error()
+		t.rec.Path, t.rec.Why, t.rec.Pod = PathUser, err.Error(), a.opt.Identity.Pod
 		err = a.addChild(ctx, t, r.Secrets)
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.clean(t.dir, t.rec))
 	}
 	a.opt.Log.Info("volume attached", "volume", s.Volume, "path", t.rec.Path, "why", t.rec.Why)
+	a.remember(t)
+	return t, nil
+}
+
+func (a *Agent) remember(t *attachment) {
 	a.mu.Lock()
-	a.attached[s.Volume] = t
+	a.attached[t.rec.Spec.Volume] = t
 	a.mu.Unlock()
 	if t.rec.Path == PathUser {
 		a.wg.Add(1)
 		go a.watch(t) // ends with the child or with a.ctx; Close waits
 	}
-	return t, nil
 }
 
 func (a *Agent) addKernel(ctx context.Context, t *attachment, r Request) error {
@@ -345,6 +374,9 @@ func (a *Agent) Detach(ctx context.Context, q DetachRequest) error {
 		return fmt.Errorf("volume %s: %w: another operation is in progress: %w", q.Volume, ErrBusy, err)
 	}
 	defer unlock()
+	if err := a.adoptLate(ctx, q.Volume); err != nil {
+		return err
+	}
 	t := a.get(q.Volume)
 	if t == nil || q.HostNQN != "" && q.HostNQN != t.rec.Spec.HostNQN {
 		return nil
@@ -386,6 +418,10 @@ func (a *Agent) removeHolders(ctx context.Context, t *attachment) error {
 }
 
 func (a *Agent) removeChild(ctx context.Context, t *attachment, q DetachRequest) error {
+	if t.rec.Pod != a.opt.Identity.Pod {
+		// Only the agent in the child's pod can kill it. If that agent fails, the child is asked below.
+		_ = a.earlier.detach(ctx, DetachRequest{Volume: q.Volume, HostNQN: t.rec.Spec.HostNQN, Force: q.Force})
+	}
 	err := t.child().call(ctx, "/v1/detach", q, nil)
 	if err != nil && !errors.Is(err, ErrNoAgent) && !q.Force {
 		return fmt.Errorf("detach volume %s: %w", q.Volume, err)
@@ -450,7 +486,7 @@ func (a *Agent) List(ctx context.Context) []Info {
 func (a *Agent) describe(ctx context.Context, t *attachment) Info {
 	i, err := a.info(ctx, t)
 	if err != nil {
-		i = Info{Spec: t.rec.Spec, Device: t.rec.Device, Path: t.rec.Path, Why: t.rec.Why, PID: t.rec.PID}
+		i = Info{Spec: t.rec.Spec, Device: t.rec.Device, Path: t.rec.Path, Why: t.rec.Why, PID: t.rec.PID, Pod: t.rec.Pod}
 		i.Link.Message = err.Error()
 	}
 	return i
@@ -486,22 +522,27 @@ func (a *Agent) get(volume string) *attachment {
 	return a.attached[volume]
 }
 
-// room says whether one more can be attached.
-func (a *Agent) room(volume string) error {
+// reserve makes room for one more attachment, which Drain waits for until done is called.
+func (a *Agent) reserve(volume string) (done func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.draining {
-		return fmt.Errorf("volume %s: the attach agent is being ended: %w", volume, ErrBusy)
+		return nil, fmt.Errorf("volume %s: the attach agent is being ended: %w", volume, ErrBusy)
 	}
 	if n := len(a.attached); n >= maxVolumes {
-		return fmt.Errorf("volume %s: %d volumes are attached, which is the most: %w", volume, n, ErrBusy)
+		return nil, fmt.Errorf("volume %s: %d volumes are attached, which is the most: %w", volume, n, ErrBusy)
 	}
-	return nil
+	a.adding++
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.adding--
+	}, nil
 }
 
 const drainPoll = 200 * time.Millisecond
 
-// Drain attaches nothing any more and waits until no process serves a volume.
+// Drain attaches nothing any more and waits until no process of this pod serves a volume.
 // It returns ctx's error when that takes longer.
 func (a *Agent) Drain(ctx context.Context) error {
 	tick := time.NewTicker(drainPoll)
@@ -522,9 +563,9 @@ func (a *Agent) Drain(ctx context.Context) error {
 func (a *Agent) drain() (left int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.draining = true
+	a.draining, left = true, a.adding
 	for _, t := range a.attached {
-		if t.rec.Path == PathUser {
+		if t.rec.Path == PathUser && t.rec.Pod == a.opt.Identity.Pod {
 			left++
 		}
 	}

@@ -179,7 +179,7 @@ func (c *child) routes() http.Handler {
 
 func (c *child) info() Info {
 	i := Info{
-		Spec: c.rec.Spec, Device: c.rec.Device, Path: c.rec.Path, Why: c.rec.Why, PID: c.rec.PID,
+		Spec: c.rec.Spec, Device: c.rec.Device, Path: c.rec.Path, Why: c.rec.Why, PID: c.rec.PID, Pod: c.rec.Pod,
 		Link: Link{Connected: true},
 	}
 	if c.opened.Link != nil {

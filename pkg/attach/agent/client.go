@@ -4,7 +4,9 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 )
 
 // Client speaks to an Agent.
@@ -40,6 +42,16 @@ func (c *Client) List(ctx context.Context) ([]Info, error) {
 	var l []Info
 	err := c.call.call(ctx, "/v1/attachments", nil, &l)
 	return l, c.wrap(err)
+}
+
+// Identify tells which agent answers.
+func (c *Client) Identify(ctx context.Context) (Identity, error) {
+	var id Identity
+	err := c.call.call(ctx, "/v1/identity", nil, &id)
+	if remote, ok := errors.AsType[remoteError](err); ok && remote.status == http.StatusNotFound {
+		return Identity{}, nil // v0.1.0 or v0.2.0
+	}
+	return id, c.wrap(err)
 }
 
 // Get tells about one volume; false when it is not attached.

@@ -23,17 +23,28 @@
 // the connection. Both reconnect with it, whatever becomes of the agent, and it is
 // on no disk: an attachment that has ended is asked for again by who has them.
 //
+// # Several pods
+//
+// During an upgrade, a node has a new pod beside older ones, all with the same run directory.
+// The agent with the highest Identity.Generation serves. It replaces the lock and the public
+// socket, and adopts the children in the other pods as it would after a restart. That needs
+// nothing of the earlier agents but the protocol of v0.1.0. They get no more attachments, and
+// still clean up behind their own children. csi/DESIGN.md has the invariants.
+//
 // # Run directory
 //
-//	agent.sock            the agent's socket
-//	lock                  held by the running agent
+//	agent.sock            the public socket: a link to that of the serving agent
+//	agent-<random>.sock   the socket of one agent
+//	lock                  held by the serving agent
+//	claim.lock            held while an agent tries to get that lock
 //	<volume>/state.json   the record (version 1), replaced by rename
 //	<volume>/sock         the child's socket
 //
 // # Protocol
 //
 // POST /v1/attach Request → Info, POST /v1/detach DetachRequest, GET
-// /v1/attachments → []Info. A failure is an HTTP status, which is its class
+// /v1/attachments → []Info, GET /v1/identity → Identity.
+// A failure is an HTTP status, which is its class
 // (errors.go), and {"error": text}. Requests and answers are bounded by
 // maxBody.
 //

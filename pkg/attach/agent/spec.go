@@ -111,6 +111,8 @@ type Info struct {
 	Why  string `json:"why"`
 	Link Link   `json:"link"`
 	PID  int    `json:"pid,omitempty"`
+	// Pod has the process of a user-space attachment. It is empty for a pod of v0.1.0 or v0.2.0.
+	Pod string `json:"pod,omitempty"`
 }
 
 // DetachRequest names a volume to detach.

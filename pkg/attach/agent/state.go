@@ -32,6 +32,7 @@ type record struct {
 	Spec    Spec          `json:"spec"`
 	Path    string        `json:"path"`
 	Why     string        `json:"why"`
+	Pod     string        `json:"pod,omitempty"` // in which PID runs
 	PID     int           `json:"pid,omitempty"`
 	Started uint64        `json:"started,omitempty"` // of PID, clock ticks since boot
 	Backing *loop.Backing `json:"backing,omitempty"`

@@ -28,7 +28,7 @@ type SuperviseOptions struct {
 // it again when it dies, and becomes the parent of the attachments' processes,
 // which so outlive the agent. It reaps every child of the process it runs in,
 // and so must have that process to itself. When ctx is done it tells the agent
-// to end and waits for that.
+// to end and waits for that. If the agent fails then, it waits for the attachments' processes.
 func Supervise(ctx context.Context, o SuperviseOptions) error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("become the parent of orphans: %w", err)
@@ -44,23 +44,26 @@ func Supervise(ctx context.Context, o SuperviseOptions) error {
 	for {
 		select {
 		case <-ended:
-			if !s.reap() {
-				continue
-			}
-			if ctx.Err() != nil {
+			agentEnded := s.reap()
+			if ctx.Err() != nil && s.isFinished() {
 				return nil
 			}
-			o.Log.Error("the agent ended by itself; attachments go on without it until it is started again", "in", o.Backoff)
-			restart = time.After(o.Backoff)
+			if agentEnded && ctx.Err() == nil {
+				o.Log.Error("the agent ended by itself; attachments go on without it until it is started again", "in", o.Backoff)
+				restart = time.After(o.Backoff)
+			}
 		case <-restart:
 			restart = nil
 			if err := s.start(); err != nil {
 				return err
 			}
 		case <-done:
-			done = nil
-			if restart != nil {
-				return nil // there is no agent now
+			done, restart = nil, nil
+			if s.isFinished() {
+				return nil
+			}
+			if s.pid == 0 {
+				continue // the last attachment ends the loop
 			}
 			if err := unix.Kill(s.pid, unix.SIGTERM); err != nil {
 				return fmt.Errorf("tell the agent to end: %w", err)
@@ -70,16 +73,21 @@ func Supervise(ctx context.Context, o SuperviseOptions) error {
 }
 
 type supervisor struct {
-	opt SuperviseOptions
-	pid int
+	opt       SuperviseOptions
+	pid       int  // of the agent; 0 while there is none
+	drained   bool // the agent has ended without an error
+	childless bool
 }
+
+// isFinished reports whether the container can end: no process is left that it should wait for.
+func (s *supervisor) isFinished() bool { return s.drained || s.childless }
 
 func (s *supervisor) start() error {
 	cmd := s.opt.Command()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the agent: %w", err)
 	}
-	s.pid = cmd.Process.Pid
+	s.pid, s.drained, s.childless = cmd.Process.Pid, false, false
 	return cmd.Process.Release() // reaped by number
 }
 
@@ -92,11 +100,12 @@ func (s *supervisor) reap() (agent bool) {
 			continue
 		}
 		if err != nil || pid <= 0 {
+			s.childless = errors.Is(err, unix.ECHILD)
 			return agent
 		}
 		if pid == s.pid {
 			s.opt.Log.Info("agent ended", "pid", pid, "exit", st.ExitStatus(), "killed", st.Signaled())
-			agent = true
+			agent, s.pid, s.drained = true, 0, st.ExitStatus() == 0
 		}
 	}
 }

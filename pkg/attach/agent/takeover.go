@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,12 @@ import (
 
 // takeOver looks at every record in the run directory: adopts, or cleans up.
 func (a *Agent) takeOver() error {
+	ctx, cancel := context.WithTimeout(a.ctx, handoverTimeout)
+	defer cancel()
+	var err error
+	if a.earlier, err = findPredecessors(ctx, a.opt.RunDir); err != nil {
+		return err
+	}
 	entries, err := os.ReadDir(a.opt.RunDir)
 	if err != nil {
 		return fmt.Errorf("read the run directory: %w", err)
@@ -23,11 +30,27 @@ func (a *Agent) takeOver() error {
 			continue
 		}
 		dir := filepath.Join(a.opt.RunDir, e.Name())
+		rec, _ := readRecord(dir) // an attachment that has just begun has none yet
+		if err := a.earlier.await(ctx, cmp.Or(rec.Spec.Volume, e.Name())); err != nil {
+			return err
+		}
 		if err := a.takeOverOne(dir); err != nil {
 			a.opt.Log.Error("left behind as it is", "dir", dir, "err", err)
 		}
 	}
 	return nil
+}
+
+// adoptLate adopts what an earlier agent has attached for a request that reached it just before
+// the takeover. The caller has the volume's lock.
+func (a *Agent) adoptLate(ctx context.Context, volume string) error {
+	if len(a.earlier) == 0 || a.get(volume) != nil || a.isReplaced() {
+		return nil
+	}
+	if err := a.earlier.await(ctx, volume); err != nil {
+		return err
+	}
+	return a.takeOverOne(filepath.Join(a.opt.RunDir, dirName(volume)))
 }
 
 func (a *Agent) takeOverOne(dir string) error {
@@ -44,11 +67,7 @@ func (a *Agent) takeOverOne(dir string) error {
 	t := &attachment{rec: rec, dir: dir, gone: make(chan struct{})}
 	if a.alive(t) {
 		a.opt.Log.Info("adopted", "volume", rec.Spec.Volume, "device", rec.Device, "path", rec.Path, "pid", rec.PID)
-		a.attached[rec.Spec.Volume] = t
-		if rec.Path == PathUser {
-			a.wg.Add(1)
-			go a.watch(t) // ends with the child or with a.ctx; Close waits
-		}
+		a.remember(t)
 		return nil
 	}
 	a.opt.Log.Warn("cleaning up behind an attachment that is not served any more", "volume", rec.Spec.Volume, "device", rec.Device, "pid", rec.PID)
@@ -69,7 +88,10 @@ func (a *Agent) alive(t *attachment) bool {
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, stateTimeout)
 	defer cancel()
-	return t.child().call(ctx, "/v1/state", nil, nil) == nil
+	err := t.child().call(ctx, "/v1/state", nil, nil)
+	// A process in another pod may only be slow, and this agent could not kill it.
+	slowElsewhere := ctx.Err() != nil && t.rec.Pod != a.opt.Identity.Pod
+	return err == nil || slowElsewhere
 }
 
 func parseStarted(raw []byte) error {

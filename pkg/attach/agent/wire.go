@@ -85,7 +85,7 @@ func (c caller) call(ctx context.Context, path string, in, out any) error {
 		if err := d.Decode(&f); err != nil {
 			f.Error = resp.Status
 		}
-		return remoteError{class: errorOf(resp.StatusCode), text: f.Error}
+		return remoteError{class: errorOf(resp.StatusCode), text: f.Error, status: resp.StatusCode}
 	}
 	if out == nil {
 		return nil
@@ -114,8 +114,9 @@ func (c caller) wait(ctx context.Context, path string) error {
 // remoteError keeps the class of an error that came over the socket; its text
 // holds the class's own already.
 type remoteError struct {
-	class error
-	text  string
+	class  error
+	text   string
+	status int
 }
 
 func (e remoteError) Error() string { return e.text }

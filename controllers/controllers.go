@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/accounts"
+	"github.com/cask-storage/cask/controllers/internal/attachpods"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
 	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/controllers/internal/resources"
@@ -22,6 +25,7 @@ import (
 	"github.com/cask-storage/cask/controllers/snapshot"
 	"github.com/cask-storage/cask/controllers/storagepool"
 	"github.com/cask-storage/cask/controllers/volume"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 )
 
 // Settings are the choices that hold for every pod the operator makes.
@@ -51,9 +55,13 @@ type Options struct {
 func Scheme() *runtime.Scheme { return scheme.New() }
 
 // Cache says what the manager watches: the operator's own namespace, and the policies of all.
+// Of the events it keeps only the nodes' reports.
 func Cache(namespace string) cache.Options {
 	return cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}},
-		ByObject: map[client.Object]cache.ByObject{&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}}}}
+		ByObject: map[client.Object]cache.ByObject{
+			&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
+			&corev1.Event{}:              {Field: fields.OneTermEqualSelector("reason", attachments.Reason)},
+		}}
 }
 
 // Setup registers every reconciler with the manager.
@@ -67,6 +75,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&snapshot.Reconciler{Client: c, API: api},
 		&protection.Reconciler{Client: c, API: api, Events: events},
 		&accounts.Reconciler{Client: c},
+		&attachpods.Reconciler{Client: c, API: api, Namespace: o.Settings.Namespace},
 		storagepool.First{Directory: o.FirstPool},
 	}
 	for _, r := range reconcilers {

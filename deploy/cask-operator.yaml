@@ -2713,6 +2713,13 @@ rules:
 - apiGroups:
   - ""
   resources:
+  - events
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - ""
+  resources:
   - pods
   verbs:
   - delete
@@ -3974,6 +3981,17 @@ spec:
       - args:
         - attach
         - --run-dir=/var/lib/kubelet/plugins/csi.cask.storage/attach
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_GENERATION
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.labels['pod-template-generation']
         image: localhost/cask-csi:dev
         name: attach
         readinessProbe:

@@ -4,8 +4,9 @@
 {{- fail (printf "attach.path: %q is not a path. Use auto, kernel or user-space" .Values.attach.path) -}}
 {{- end -}}
 # The attach pod is privileged: it mounts FUSE, configures loop devices and connects the
-# kernel's NVMe controllers. The I/O of the node's volumes goes through it. So it is replaced
-# only by hand after a drain, has a long grace period, and has no memory limit.
+# kernel's NVMe controllers. The I/O of the node's volumes goes through it. So Kubernetes does
+# not replace it: the operator starts the next pod beside it (csi/DESIGN.md). It has a long grace
+# period, and no memory limit.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -40,6 +41,18 @@ spec:
             {{- with include "cask.logLevel" . }}
             - --log-level={{ . }}
             {{- end }}
+          # With these, the agent takes over from the one in an older pod.
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  apiVersion: v1
+                  fieldPath: metadata.name
+            - name: POD_GENERATION
+              valueFrom:
+                fieldRef:
+                  apiVersion: v1
+                  fieldPath: metadata.labels['pod-template-generation']
           # There is no liveness probe, because a restart would end every attachment.
           # A supervisor in the container restarts the agent.
           readinessProbe:

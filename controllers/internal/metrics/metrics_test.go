@@ -26,6 +26,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/sys/version"
 	"github.com/cask-storage/cask/internal/sys/waittest"
 )
@@ -224,6 +225,15 @@ func TestPods(t *testing.T) {
 		`cask_pods{component="operator",version=""} 1`,
 		`cask_pods{component="target",version="v1"} 2`,
 		`cask_pods{component="target",version="v2"} 1`)
+}
+
+func TestRetiredAttachPod(t *testing.T) {
+	old := pod("old", "cask-attach", "cask-csi:v1")
+	old.Spec.NodeName, old.Annotations = "n1", map[string]string{attachments.AnnotationVolumes: "a,b"}
+	old.Labels["app.kubernetes.io/name"], old.Labels[attachments.LabelRetired] = "cask-retired", "uid"
+	got := scrape(t, old, pod("new", "cask-attach", "cask-csi:v2"))
+	expect(t, got, "cask_pods", `cask_pods{component="attach",version="v1"} 1`, `cask_pods{component="attach",version="v2"} 1`)
+	expect(t, got, "cask_retired", `cask_retired_attach_pod_volumes{attach_pod="old",node="n1",version="v1"} 2`)
 }
 
 // TestSeries: docs/metrics.md says how many series a volume of three replicas has.

@@ -5,11 +5,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/cask-storage/cask/internal/rules/attachments"
 )
 
-var descPods = prometheus.NewDesc("cask_pods", "Number of Cask's pods by component and version.", []string{"component", "version"}, nil)
+var (
+	descPods    = prometheus.NewDesc("cask_pods", "Number of Cask's pods by component and version.", []string{"component", "version"}, nil)
+	descRetired = prometheus.NewDesc("cask_retired_attach_pod_volumes", "Number of volumes that an outdated attach pod still serves.",
+		[]string{"node", "attach_pod", "version"}, nil)
+)
 
-func init() { described = append(described, descPods) }
+func init() { described = append(described, descPods, descRetired) }
 
 // component is the label of Cask's pods that says what they are.
 const component = "app.kubernetes.io/component"
@@ -21,8 +27,15 @@ func (w writer) pods(pods []corev1.Pod) {
 	count := map[kind]int{}
 	for _, p := range pods {
 		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if p.Labels["app.kubernetes.io/name"] == "cask" && !ended && len(p.Spec.Containers) > 0 {
-			count[kind{strings.TrimPrefix(p.Labels[component], "cask-"), tag(p.Spec.Containers[0].Image)}]++
+		retired := attachments.IsRetired(&p)
+		ours := retired || p.Labels["app.kubernetes.io/name"] == "cask"
+		if !ours || ended || len(p.Spec.Containers) == 0 {
+			continue
+		}
+		version := tag(p.Spec.Containers[0].Image)
+		count[kind{strings.TrimPrefix(p.Labels[component], "cask-"), version}]++
+		if retired {
+			w.gauge(descRetired, float64(len(attachments.VolumesKeeping(&p))), p.Spec.NodeName, p.Name, version)
 		}
 	}
 	for k, n := range count {

@@ -31,6 +31,8 @@ const (
 type Report struct {
 	Node        string       `json:"node"`
 	Attachments []Attachment `json:"attachments"`
+	// Agent is the attach pod that gets new attachments. It is empty for one of v0.1.0 or v0.2.0.
+	Agent string `json:"agent,omitempty"`
 }
 
 // Attachment is one volume on a node.
@@ -39,6 +41,8 @@ type Attachment struct {
 	HostNQN string `json:"hostNQN"` // differs for each attachment of the volume
 	Path    string `json:"path"`    // user-space or kernel-nvme-tcp
 	Why     string `json:"why"`     // the reason for the path
+	// Pod is the attach pod with the process of a user-space attachment; empty as for Report.Agent.
+	Pod string `json:"pod,omitempty"`
 }
 
 // EventName names the Event of a node.
@@ -46,7 +50,7 @@ func EventName(node string) string { return DaemonSet + "." + v1alpha1.NodeLabel
 
 // Event encodes the report.
 func (r Report) Event(namespace string, now time.Time) *corev1.Event {
-	raw, _ := json.Marshal(r) // strings and booleans always encode
+	raw, _ := json.Marshal(r) // strings always encode
 	return &corev1.Event{
 		ObjectMeta:     metav1.ObjectMeta{Namespace: namespace, Name: EventName(r.Node), Annotations: map[string]string{annotation: string(raw)}},
 		InvolvedObject: corev1.ObjectReference{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: namespace, Name: DaemonSet},

@@ -26,6 +26,7 @@ const (
 
 // Agent is the attach agent of the node.
 type Agent interface {
+	Identify(ctx context.Context) (agent.Identity, error)
 	List(ctx context.Context) ([]agent.Info, error)
 }
 
@@ -82,11 +83,17 @@ func (r *Reporter) update(ctx context.Context, now time.Time) error {
 	return nil
 }
 
+// gather asks for the identity first: the list is then that agent's or a later one's, so it has
+// all that older pods still serve.
 func (r *Reporter) gather(ctx context.Context) (attachments.Report, error) {
-	report := attachments.Report{Node: r.Node}
+	id, err := r.Agent.Identify(ctx)
+	if err != nil {
+		return attachments.Report{}, err
+	}
+	report := attachments.Report{Node: r.Node, Agent: id.Pod}
 	all, err := r.Agent.List(ctx)
 	for _, i := range all {
-		report.Attachments = append(report.Attachments, attachments.Attachment{Volume: i.Spec.Volume, HostNQN: i.Spec.HostNQN, Path: i.Path, Why: i.Why})
+		report.Attachments = append(report.Attachments, attachments.Attachment{Volume: i.Spec.Volume, HostNQN: i.Spec.HostNQN, Path: i.Path, Why: i.Why, Pod: i.Pod})
 	}
 	return report, err
 }

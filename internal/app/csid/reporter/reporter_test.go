@@ -24,6 +24,10 @@ type fakeAgent struct {
 
 func (a *fakeAgent) List(context.Context) ([]agent.Info, error) { return a.attached, a.err }
 
+func (a *fakeAgent) Identify(context.Context) (agent.Identity, error) {
+	return agent.Identity{Pod: "new"}, nil
+}
+
 func TestReport(t *testing.T) {
 	api, node, now := fake.NewClientBuilder().Build(), &fakeAgent{}, time.Now()
 	r := &Reporter{Client: api, Agent: node, Namespace: "storage", Node: "n1", Log: slog.New(slog.DiscardHandler)}
@@ -43,10 +47,10 @@ func TestReport(t *testing.T) {
 	if !pass(0) || pass(pollInterval) {
 		t.Error("want one write at the start, and none without a change")
 	}
-	node.attached = []agent.Info{{Spec: agent.Spec{Volume: "v", HostNQN: "h"}, Path: agent.PathUser, Why: "keys"}}
+	node.attached = []agent.Info{{Spec: agent.Spec{Volume: "v", HostNQN: "h"}, Path: agent.PathUser, Why: "keys", Pod: "old"}}
 	pass(pollInterval)
 	report, _ := attachments.Decode(&event)
-	if a, _ := report.Find("v", "h"); a.Path != agent.PathUser || a.Why != "keys" {
+	if a, _ := report.Find("v", "h"); a.Path != agent.PathUser || a.Why != "keys" || a.Pod != "old" || report.Agent != "new" {
 		t.Errorf("after an attachment: %+v", report)
 	}
 	if !pass(renewInterval) {

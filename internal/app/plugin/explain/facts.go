@@ -26,7 +26,8 @@ type Facts struct {
 
 	PodWarnings map[string]corev1.Event // the newest about each of Pods that is pending, by its name
 
-	Paths map[string]attachments.Attachment // by node; only those that their nodes have reported
+	Paths       map[string]attachments.Attachment // by node; only those that their nodes have reported
+	RetiredPods []corev1.Pod                      // outdated attach pods that still serve the volume
 }
 
 func (f *Facts) node(name string) *corev1.Node {

@@ -2,6 +2,8 @@ package explain
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -33,7 +35,22 @@ func (g *gatherer) gatherPaths(ctx context.Context) error {
 	return nil
 }
 
-// paths prints the path of each attachment, and the reason for it.
+func (g *gatherer) gatherRetiredPods(ctx context.Context) error {
+	if g.facts.Volume == nil {
+		return nil
+	}
+	var pods corev1.PodList
+	if err := g.List(ctx, &pods, client.InNamespace(g.facts.System), client.HasLabels{attachments.LabelRetired}); err != nil {
+		return fmt.Errorf("list the retired attach pods: %w", err)
+	}
+	g.facts.RetiredPods = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
+		return !slices.Contains(attachments.VolumesKeeping(&p), g.facts.Volume.Name)
+	})
+	return nil
+}
+
+// paths prints the path of each attachment and the reason for it, and where the volume keeps an
+// outdated attach pod.
 func (p *printer) paths(f *Facts) {
 	for _, a := range f.Volume.Attachments() {
 		if path, known := f.Paths[a.Node]; known {
@@ -41,5 +58,9 @@ func (p *printer) paths(f *Facts) {
 		} else {
 			p.line("  path on node %s: not reported", a.Node)
 		}
+	}
+	for _, pod := range f.RetiredPods {
+		p.line("  on node %s its I/O still goes through the outdated attach pod %s (%s); that ends when the pods that use the volume there are replaced",
+			pod.Spec.NodeName, pod.Name, pod.Spec.Containers[0].Image)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -51,5 +52,19 @@ func TestPaths(t *testing.T) {
 		if got := explanationOf(t, w.objects()...); !strings.Contains(got, c.want) {
 			t.Errorf("%s: no %q in:\n%s", name, c.want, got)
 		}
+	}
+}
+
+func TestRetiredAttachPod(t *testing.T) {
+	retired := func(name, volumes string) *corev1.Pod {
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: v1alpha1.Namespace, Name: name,
+				Labels: map[string]string{attachments.LabelRetired: name}, Annotations: map[string]string{attachments.AnnotationVolumes: volumes}},
+			Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Image: "cask-csi:v0.2.0"}}},
+		}
+	}
+	got := explanationOf(t, append(healthy().objects(), retired("cask-attach-a", "pvc-0,pvc-1"), retired("cask-attach-b", "pvc-10"))...)
+	if !strings.Contains(got, "outdated attach pod cask-attach-a (cask-csi:v0.2.0)") || strings.Contains(got, "cask-attach-b") {
+		t.Errorf("want only the pod that serves the volume:\n%s", got)
 	}
 }

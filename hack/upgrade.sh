@@ -1,6 +1,7 @@
 #!/bin/bash
 # upgrade.sh: has the demo of an earlier release (FROM) run on a lab cluster, upgrades
 # Cask under the load on its database, goes back, and looks at what the client saw of it.
+# ROUNDS repeats the upgrade and the step back on the same cluster.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
@@ -10,6 +11,7 @@ case $FROM in # a clone may have no tags
 v0.1.0) FROM=05856d3 ;;
 v0.2.0) FROM=0b05a40 ;;
 esac
+ROUNDS=${ROUNDS:-1}
 export CASK_LAB_DIR=${CASK_LAB_DIR:-/var/tmp/cask-lab}
 export KUBECONFIG=$CASK_LAB_DIR/admin.kubeconfig PATH=$PATH:$CASK_LAB_DIR/bin
 
@@ -26,17 +28,19 @@ earlier_release() {
 
 main() {
   require_root "make upgrade"
+  [[ $ROUNDS =~ ^[1-9][0-9]*$ ]] || die "ROUNDS is '$ROUNDS': give a number, such as ROUNDS=5"
   rm -rf "$CASK_LAB_DIR-earlier" # of an interrupted run
   hack/demo.sh down
   hack/setup.sh
-  earlier_release
   make --no-print-directory build
   images=$(CASK_IMAGE_TAG=next hack/images.sh)
   mapfile -t archives <<<"$images"
+  earlier_release
   hack/lab/lab load "${archives[@]}"
   mkdir -p build
   git show "$FROM:deploy/cask-operator.yaml" >build/earlier.yaml
-  go test -tags e2e,upgrade -count 1 -timeout 40m -v -run '^TestUpgrade$' ./test/e2e -upgrade-to next -upgrade-from "$ROOT/build/earlier.yaml"
+  go test -tags e2e,upgrade -count 1 -timeout $((20 + 20 * ROUNDS))m -v -run '^TestUpgrade$' ./test/e2e \
+    -upgrade-to next -upgrade-from "$ROOT/build/earlier.yaml" -upgrade-rounds "$ROUNDS"
   hack/demo.sh down
 }
 

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -15,8 +14,9 @@ import (
 )
 
 var (
-	upgradeTo   = flag.String("upgrade-to", "", "image tag that TestUpgrade upgrades Cask to")
-	upgradeFrom = flag.String("upgrade-from", "", "manifest of the earlier release, to which TestUpgrade goes back; its images have the tag dev")
+	upgradeTo     = flag.String("upgrade-to", "", "image tag that TestUpgrade upgrades Cask to")
+	upgradeFrom   = flag.String("upgrade-from", "", "manifest of the earlier release, to which TestUpgrade goes back; its images have the tag dev")
+	upgradeRounds = flag.Int("upgrade-rounds", 1, "how often TestUpgrade upgrades and goes back")
 )
 
 // The longest pauses between two commits. On the way back the target of the earlier
@@ -27,32 +27,59 @@ const (
 )
 
 // TestUpgrade upgrades an earlier release of Cask while the example database works, and
-// goes back to it. The database runs in the same container all the time.
+// goes back to it. The database runs in the same container all the time, so its volume stays
+// in the attach pod of the earlier release.
 func TestUpgrade(t *testing.T) {
 	if *upgradeTo == "" {
 		t.Fatal("no -upgrade-to: run make upgrade, which starts a cluster with an earlier release")
 	}
-	load(t)
-	v := databaseVolume(t)
 	next := strings.NewReplacer(":dev", ":"+*upgradeTo, "--image-tag=dev", "--image-tag="+*upgradeTo).Replace(file(t, "../../deploy/cask-operator.yaml"))
-	change(t, "upgrade", wantUpgradePause, func() error {
-		_, err := try(next, "apply", "-f", "-")
-		return err
-	}, func() error {
-		if err := runs(v, *upgradeTo); err != nil {
-			return err
-		}
-		return peersProven(v)
-	})
 	earlier := file(t, *upgradeFrom)
-	change(t, "the way back", wantReturnPause, func() error {
-		if _, err := try(earlier, "apply", "-f", "-"); err != nil {
-			return err
-		}
-		return errors.Join(forgetKeys(v), removeGuards(t))
-	}, func() error { return runs(v, "dev") })
-	awaitGone(t, deletion, query{kind: "Pod", ns: "cask-system", labels: "cask.storage/role=drain-guard"})
+	others := createBystanders(t, earlier)
+	load(t)
+	var summary strings.Builder
+	defer func() { t.Logf("the longest pauses between two commits:\n%s", &summary) }()
+	for round := 1; round <= *upgradeRounds; round++ {
+		pause := change(t, others, fmt.Sprint("upgrade ", round), wantUpgradePause, func() { upgrade(t, next) })
+		fmt.Fprintf(&summary, "round %d: upgrade %.1f s", round, pause.Seconds())
+		checkAttachPods(t, others)
+		others.check(t)
+
+		pause = change(t, others, fmt.Sprint("step back ", round), wantReturnPause, func() { stepBack(t, earlier) })
+		fmt.Fprintf(&summary, ", step back %.1f s\n", pause.Seconds())
+		others.restartApp(t)
+		others.check(t)
+		nothingLost(t)
+	}
+	restoreAttachPods(t, others)
 	nothingLost(t)
+}
+
+func upgrade(t *testing.T, manifest string) {
+	t.Helper()
+	applyRelease(t, manifest)
+	awaitRelease(t, *upgradeTo)
+	awaitCondition(t, 5*time.Minute, theVolume(databaseVolume(t)), "PeersAuthenticated")
+}
+
+// stepBack follows docs/install.md.
+func stepBack(t *testing.T, manifest string) {
+	t.Helper()
+	applyRelease(t, manifest)
+	if isV010(manifest) {
+		runDocumented(t, "peer.required")
+	}
+	runDocumented(t, "role=drain-guard")
+	awaitRelease(t, "dev")
+	awaitGone(t, deletion, query{kind: "Pod", ns: "cask-system", labels: "cask.storage/role=drain-guard"})
+}
+
+func isV010(manifest string) bool { return !strings.Contains(manifest, "snapshots.cask.storage") }
+
+func applyRelease(t *testing.T, manifest string) {
+	t.Helper()
+	_, err := try(manifest, "apply", "-f", "-")
+	must(t, err)
 }
 
 func file(t *testing.T, path string) string {
@@ -64,69 +91,62 @@ func file(t *testing.T, path string) string {
 	return string(content)
 }
 
-// change replaces Cask while the database works, and measures how long commits paused.
-func change(t *testing.T, name string, want time.Duration, begin, done func() error) {
+// change replaces Cask while the database and another application write. It returns the longest
+// pause between two commits, and prints what happened during it.
+func change(t *testing.T, others bystanders, name string, want time.Duration, replace func()) time.Duration {
 	t.Helper()
-	const container = "jsonpath={.metadata.uid} {.status.containerStatuses[0].containerID}"
-	before := kubectl(t, "-n", example, "get", "pod", "postgres-0", "-o", container)
+	const container = "{.metadata.uid} {.status.containerStatuses[0].containerID}"
+	before, v := getField(t, databasePod, container), databaseVolume(t)
+	endWriter, events := others.startWriter(t), recordTimeline(t, v)
 	start := time.Now()
-	if err := begin(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, 10*time.Minute, done)
-	whole(t, databaseVolume(t), 100*time.Second)
+	replace()
+	whole(t, v, 100*time.Second)
 	progress(t, 60*time.Second, 100)
+	endWriter()
 	from, to := longestPause(t, start)
-	t.Logf("%s took %v; the longest pause between two commits was %v, %v after the begin",
-		name, time.Since(start).Round(time.Second), to.Sub(from), from.Sub(start).Round(time.Second))
+	t.Logf("%s took %v; the longest pause between two commits was %v, %v after the begin:\n%s",
+		name, time.Since(start).Round(time.Second), to.Sub(from), from.Sub(start).Round(time.Second), events.end(t, from, to))
 	if to.Sub(from) > want {
 		t.Errorf("%s: commits paused for %v, want at most %v", name, to.Sub(from), want)
 	}
-	if after := kubectl(t, "-n", example, "get", "pod", "postgres-0", "-o", container); after != before {
+	if after := getField(t, databasePod, container); after != before {
 		t.Errorf("%s: the database runs in %s, was in %s", name, after, before)
 	}
+	return to.Sub(from)
 }
 
-// runs says which pod of a volume has images of another release.
-func runs(volume, tag string) error {
-	images, err := volumePods(volume).read("{.items[*].spec.containers[*].image}")
-	if err != nil {
-		return err
-	}
-	for _, image := range strings.Fields(images) {
-		if !strings.HasSuffix(image, ":"+tag) {
-			return fmt.Errorf("%s still runs", image)
-		}
-	}
-	return nil
-}
-
-func peersProven(volume string) error {
-	proven, err := theVolume(volume).read(`{.status.conditions[?(@.type=="PeersAuthenticated")].status}`)
-	if err != nil || proven != "True" {
-		return fmt.Errorf("peers without the volume's key are served: %q (%w)", proven, err)
-	}
-	return nil
-}
-
-// forgetKeys lets the peers of a volume be served without its key again, as docs/install.md
-// says.
-func forgetKeys(volume string) error {
-	_, err := try("", "-n", "cask-system", "patch", "secret", volume+"-peers", "--type=json", `-p=[{"op":"remove","path":"/data/peer.required"}]`)
-	return err
-}
-
-var guardCommands = regexp.MustCompile("```sh\n([^`]*role=drain-guard[^`]*)```")
-
-// removeGuards runs the commands of docs/install.md that remove guards and finalizers.
-func removeGuards(t *testing.T) error {
+// awaitRelease waits until the node plugins and the pods of all volumes have images with a tag.
+func awaitRelease(t *testing.T, tag string) {
 	t.Helper()
-	found := guardCommands.FindStringSubmatch(file(t, "../../docs/install.md"))
-	if found == nil {
-		return errors.New("docs/install.md has no commands that remove drain guards")
+	for _, labels := range []string{"cask.storage/volume", "app.kubernetes.io/component=cask-csi-node"} {
+		pods := query{kind: "Pod", ns: "cask-system", labels: labels}
+		must(t, poll(10*time.Minute, time.Second, func() error {
+			images, err := pods.read("{.items[*].spec.containers[*].image}")
+			for image := range strings.FieldsSeq(images) {
+				if !strings.HasSuffix(image, ":"+tag) {
+					return fmt.Errorf("%s still runs", image)
+				}
+			}
+			return err
+		}))
 	}
-	if out, err := exec.CommandContext(t.Context(), "bash", "-ec", found[1]).CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
+}
+
+var shellBlocks = regexp.MustCompile("(?s)```sh\n(.*?)```")
+
+// runDocumented runs the block of commands in docs/install.md that has a word. env sets its variables.
+func runDocumented(t *testing.T, word string, env ...string) {
+	t.Helper()
+	for _, block := range shellBlocks.FindAllStringSubmatch(file(t, "../../docs/install.md"), -1) {
+		if !strings.Contains(block[1], word) {
+			continue
+		}
+		cmd := exec.CommandContext(t.Context(), "bash", "-ec", block[1])
+		cmd.Env = append(os.Environ(), env...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", block[1], err, out)
+		}
+		return
 	}
-	return nil
+	t.Fatalf("docs/install.md has no commands with %q", word)
 }

@@ -3,6 +3,7 @@ package target
 import (
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -72,6 +73,21 @@ func boolean(b bool) float64 {
 	return 0
 }
 
+// startTime is how long a new target may need until it serves. A kubelet waits 3 seconds for a probe.
+const startTime = 2 * time.Second
+
+// awaitStart delays the answer of a target that has just started until it serves. The kubelet
+// probes a new container at once. After a no, hosts would wait for its next probe.
+func (t *Target) awaitStart() {
+	timer := time.NewTimer(time.Until(t.start.Add(startTime)))
+	defer timer.Stop()
+	select {
+	case <-t.served:
+	case <-t.ended:
+	case <-timer.C:
+	}
+}
+
 // Handler serves /healthz, /readyz (503 and the reason while not serving) and
 // /metrics.
 func (t *Target) Handler() http.Handler {
@@ -81,6 +97,7 @@ func (t *Target) Handler() http.Handler {
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
+		t.awaitStart()
 		s := t.Status()
 		if !s.Serving {
 			w.WriteHeader(http.StatusServiceUnavailable)

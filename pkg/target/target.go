@@ -77,6 +77,8 @@ type Target struct {
 	ended    chan struct{} // closed when the loop ends
 	acquired chan struct{} // closed when the first epoch is ours
 	once     sync.Once     // closes it
+	served   chan struct{} // closed when the target first serves
+	serves   sync.Once     // closes it
 
 	reports  chan Status // the newest only
 	reported Status
@@ -92,7 +94,7 @@ func New(cfg Config) *Target {
 	cfg.Log = logs.Of(cfg.Log, cfg.Logf)
 	return &Target{cfg: cfg, latencies: newLatencies(cfg.Volume.Volume), core: volume.New(cfg.Volume), start: time.Now(), wake: make(chan struct{}, 1),
 		links: map[quorum.ReplicaID]*link{}, session: session{changed: make(chan struct{})}, reports: make(chan Status, 1),
-		slots: make(chan struct{}, maxRequests), ended: make(chan struct{}), acquired: make(chan struct{})}
+		slots: make(chan struct{}, maxRequests), ended: make(chan struct{}), acquired: make(chan struct{}), served: make(chan struct{})}
 }
 
 // Status is the newest status.
@@ -291,6 +293,9 @@ func (t *Target) publish() {
 	t.exposed = core.Exposed
 	t.status = s
 	t.mu.Unlock()
+	if s.Serving {
+		t.serves.Do(func() { close(t.served) })
+	}
 	if s.same(t.reported) {
 		return
 	}

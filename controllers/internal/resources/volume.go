@@ -162,7 +162,7 @@ func (s Settings) targetContainer(v *v1alpha1.Volume) corev1.Container {
 		Ports:           []corev1.ContainerPort{port(frontendName(v), int32(v.FrontendPort())), port("health", v1alpha1.PortHealth), port("snapshots", v1alpha1.PortSnapshots)},
 		Resources:       s.TargetLimits.requirements(),
 		LivenessProbe:   probe("/healthz", 10, 6),
-		ReadinessProbe:  probe("/readyz", 2, 2),
+		ReadinessProbe:  probe("/readyz", 1, 4), // hosts reach a new target only after a probe
 		SecurityContext: unprivilegedContainer(),
 		VolumeMounts:    mounts,
 	}

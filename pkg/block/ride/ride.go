@@ -41,9 +41,11 @@ import (
 var ErrReplaced = fmt.Errorf("the attached volume was replaced, so written data may have been lost; attach it again: %w", block.ErrIO)
 
 const (
-	minBackoff = 50 * time.Millisecond
-	maxBackoff = time.Second
-	retryDelay = 100 * time.Millisecond // of a task that failed temporarily
+	minBackoff    = 50 * time.Millisecond
+	quickBackoff  = 200 * time.Millisecond
+	quickAttempts = 50 // about 10 seconds
+	maxBackoff    = time.Second
+	retryDelay    = 100 * time.Millisecond // of a task that failed temporarily
 )
 
 // Session is a session of a protocol, such as a login or an association.

@@ -13,7 +13,7 @@ import (
 // run opens sessions, one after the other, until ctx is done.
 func (d *Device) run(ctx context.Context) {
 	defer close(d.done)
-	backoff := minBackoff
+	failures := 0
 	for ctx.Err() == nil {
 		s, err := d.attempt(ctx)
 		if errors.Is(err, ErrReplaced) && d.shape.Load() != nil {
@@ -24,17 +24,26 @@ func (d *Device) run(ctx context.Context) {
 		if err != nil {
 			d.attemptFailed(ctx, err)
 			select {
-			case <-time.After(backoff):
+			case <-time.After(backoff(failures)):
 			case <-ctx.Done():
 			}
-			backoff = min(2*backoff, maxBackoff)
+			failures++
 			continue
 		}
-		backoff = minBackoff
+		failures = 0
 		d.publish(s)
 		d.withdraw(ctx, s, s.Watch(ctx, d.adopt))
 	}
 	d.finish(block.ErrClosed)
+}
+
+// backoff is the wait after a failed attempt that followed some others. It stays short for as long
+// as the replacement of a target takes, because all of it can add to the pause of I/O.
+func backoff(failures int) time.Duration {
+	if failures >= quickAttempts {
+		return maxBackoff
+	}
+	return min(minBackoff*time.Duration(failures+1), quickBackoff)
 }
 
 // finish fails all tasks, now and later, with err.

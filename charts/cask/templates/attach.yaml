@@ -5,7 +5,7 @@
 {{- end -}}
 # The attach pod is privileged: it mounts FUSE, configures loop devices and connects the
 # kernel's NVMe controllers. The I/O of the node's volumes goes through it. So Kubernetes does
-# not replace it: the operator starts the next pod beside it (csi/DESIGN.md). It has a long grace
+# not replace it: the operator starts the next pod next to it (csi/DESIGN.md). It has a long grace
 # period, and no memory limit.
 apiVersion: apps/v1
 kind: DaemonSet

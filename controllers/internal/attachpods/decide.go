@@ -61,7 +61,7 @@ func (p *plan) followReport(pod *corev1.Pod, report attachments.Report, successo
 }
 
 // needsSuccessor reports whether a pod is older than the DaemonSet's template, and a pod of that
-// template can start beside it.
+// template can start next to it.
 func needsSuccessor(pod *corev1.Pod, ds *appsv1.DaemonSet) bool {
 	if !metav1.IsControlledBy(pod, ds) || pod.DeletionTimestamp != nil || ds.DeletionTimestamp != nil {
 		return false

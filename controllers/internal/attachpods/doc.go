@@ -4,7 +4,7 @@
 //	the pod                                       what is done
 //	--------------------------------------------  ----------------------------------------------
 //	is outdated, and the template can take over   It is retired: it moves to a DaemonSet of its
-//	                                              own, so cask-attach starts a new pod beside it.
+//	                                              own, so cask-attach starts a new pod next to it.
 //	is retired, and serves volumes                An annotation names them.
 //	is retired, serves none, and the node's       It is deleted, with a grace period that never
 //	current pod gets the new attachments          ends. Its DaemonSet goes with it.

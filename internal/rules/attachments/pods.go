@@ -7,13 +7,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// A retired attach pod is an outdated one that runs beside its successor until its last volume is detached.
+// A retired attach pod is an outdated one that runs next to its successor until its last volume is detached.
 const (
 	// LabelRetired is on such a pod. Its value is the pod's UID.
 	LabelRetired = "cask.storage/retired"
 	// AnnotationVolumes on such a pod names the volumes that it serves, separated by commas.
 	AnnotationVolumes = "cask.storage/serves"
-	// EnvGeneration is set in attach pods that can start beside another one.
+	// EnvGeneration is set in attach pods that can start next to another one.
 	EnvGeneration = "POD_GENERATION"
 )
 
@@ -27,7 +27,7 @@ func VolumesKeeping(p *corev1.Pod) []string {
 	return strings.FieldsFunc(p.Annotations[AnnotationVolumes], func(r rune) bool { return r == ',' })
 }
 
-// CanTakeOver reports whether an attach pod can start beside another. Those of v0.1.0 and v0.2.0 cannot.
+// CanTakeOver reports whether an attach pod can start next to another. Those of v0.1.0 and v0.2.0 cannot.
 func CanTakeOver(spec *corev1.PodSpec) bool {
 	return slices.ContainsFunc(spec.Containers, func(c corev1.Container) bool {
 		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == EnvGeneration })

@@ -59,7 +59,7 @@ type Options struct {
 	// with Ready and Secrets as its descriptors ReadyFD and SecretsFD.
 	Child func(dir string) *exec.Cmd
 	Log   *slog.Logger
-	// Identity lets the agent start beside those of other pods.
+	// Identity lets the agent start next to those of other pods.
 	Identity Identity
 	// StopWaiting, when closed, makes New fail if it waits for another agent. It may be nil.
 	StopWaiting <-chan struct{}

@@ -25,7 +25,7 @@
 //
 // # Several pods
 //
-// During an upgrade, a node has a new pod beside older ones, all with the same run directory.
+// During an upgrade, a node has a new pod next to older ones, all with the same run directory.
 // The agent with the highest Identity.Generation serves. It replaces the lock and the public
 // socket, and adopts the children in the other pods as it would after a restart. That needs
 // nothing of the earlier agents but the protocol of v0.1.0. They get no more attachments, and

@@ -31,7 +31,7 @@ const (
 
 // Identity tells the agents of a node apart. That of v0.1.0 and v0.2.0 is zero.
 type Identity struct {
-	// Pod is the name of the agent's pod. Without one, an agent does not start beside another.
+	// Pod is the name of the agent's pod. Without one, an agent does not start next to another.
 	Pod string `json:"pod,omitempty"`
 	// Generation orders the pods: an agent takes over from one with a lower number.
 	Generation int64 `json:"generation,omitempty"`
@@ -143,7 +143,7 @@ func (a *Agent) publish(own string) error {
 }
 
 // keepPublished restores the public socket until ctx is done. An agent of v0.1.0 or v0.2.0
-// removes that name when it ends, whoever has it by then.
+// removes that name when it ends, even if another agent has it by then.
 func (a *Agent) keepPublished(ctx context.Context, own string) {
 	tick := time.NewTicker(handoverPoll)
 	defer tick.Stop()

@@ -17,10 +17,14 @@ export KUBECONFIG=$CASK_LAB_DIR/admin.kubeconfig PATH=$PATH:$CASK_LAB_DIR/bin
 
 # earlier_release leaves its demo running, with a load that has ended.
 earlier_release() {
-  local tree=$CASK_LAB_DIR-earlier status=0
+  local tree=$CASK_LAB_DIR-earlier status=0 runtime
+  runtime=$(hack/lab/runtime.sh)
   git worktree add -q --force --detach "$tree" "$FROM"
   # Its lab gets today's Kubernetes, which v0.1.0 would compile for 15 minutes.
   sed -i "s|\"\$LAB/build.sh\" kube|\"$ROOT/hack/lab/build.sh\" kube|" "$tree/hack/lab/lab"
+  # It also gets today's containerd and runc. Its setup would install them, which removes Docker CE.
+  sed -i "s|ln -sfn \"\$kube\"/\*|& \"$runtime\"/*|" "$tree/hack/lab/lab"
+  sed -i 's/^CLUSTER=(containerd runc /CLUSTER=(/' "$tree/hack/setup.sh"
   "$tree/hack/demo.sh" up || status=$?
   git worktree remove --force "$tree"
   [ $status = 0 ] || die "the demo of $FROM failed"

@@ -88,7 +88,7 @@ debian-13: setup ## the README's commands in a minimal Debian 13, and without ap
 	@hack/debian-13.sh $(STEPS)
 
 .PHONY: upgrade
-upgrade: ## an earlier release upgraded under the load of a database, on a lab cluster (root; FROM=v0.1.0)
+upgrade: ## an earlier release upgraded under the load of a database, on a lab cluster (root; FROM=v0.1.0 ROUNDS=1)
 	@hack/upgrade.sh
 
 .PHONY: measure-failover

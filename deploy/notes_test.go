@@ -35,7 +35,7 @@ func TestNotes(t *testing.T) {
 	checkNotes(t, release{values: `storageClass: ""`}, []string{"kubectl get storagepools"}, []string{"StorageClass"})
 	checkNotes(t, release{values: `{storageClasses: [{name: a}, {name: b}], storagePool: {directory: /data}}`},
 		[]string{"StorageClass a or b.", "the directory /data"}, []string{"StorageClass cask", "Next, create"})
-	checkNotes(t, release{upgrade: true}, []string{"drain their nodes"}, []string{"StoragePool"})
+	checkNotes(t, release{upgrade: true}, []string{"until its volumes are detached"}, []string{"StoragePool"})
 }
 
 // testNotes: the notes ask for the pod security label only if the namespace lacks it.

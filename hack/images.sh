@@ -39,16 +39,6 @@ base_archive() {
     die "mmdebstrap failed; read $CACHE/base.log"
 }
 
-# low_descriptors COMMAND... runs it with standard ones only: mmdebstrap has dash
-# write to its own by number, and dash knows none above 9.
-low_descriptors() (
-  for fd in /proc/"$BASHPID"/fd/*; do
-    fd=${fd##*/}
-    [ "$fd" -le 2 ] || eval "exec $fd>&-"
-  done
-  exec "$@"
-)
-
 # ensure_base makes sure that the builder knows the base image.
 ensure_base() {
   cached "$CACHE/images/base-$BASE_KEY.tar" base_archive

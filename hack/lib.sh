@@ -178,6 +178,16 @@ with_engine() {
     awk '$1 ~ /^github.com/ && / github.com\/cask-storage\/cask\/pkg\/store\/dmu( |$)/ { print $1 }' | sort -u
 }
 
+# low_descriptors COMMAND... runs it with standard ones only: mmdebstrap has dash
+# write to its own by number, and dash knows none above 9.
+low_descriptors() (
+  for fd in /proc/"$BASHPID"/fd/*; do
+    fd=${fd##*/}
+    [ "$fd" -le 2 ] || eval "exec $fd>&-"
+  done
+  exec "$@"
+)
+
 # wait_for SECONDS WHAT COMMAND... runs COMMAND until it succeeds; on timeout
 # it fails, naming WHAT.
 wait_for() {

@@ -5,7 +5,7 @@ set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
 
-TEST_TAGS=e2e,helm,upgrade,conformance
+TEST_TAGS=e2e,helm,upgrade,vm,conformance
 
 golangci=$(hack/tool.sh golangci-lint)
 shellcheck=$(hack/tool.sh shellcheck)

@@ -24,6 +24,10 @@ upgrade        from v0.1.0 and v0.2.0 and back, under a database
 debian-13      the commands of the README in a minimal Debian 13, and without apt
 kube-oldest    the oldest supported Kubernetes
 kube-newest    the newest supported Kubernetes
+node-6.1       volumes on a node that is a VM, with systemd, udev and Linux 6.1
+faults-6.1     that node is fenced, shut down, and loses power (POWER_CUTS=2 times)
+node-newest    node-6.1 with the newest kernel of Debian
+faults-newest  faults-6.1, likewise
 vm-targets     Linux in a VM as a host of the NVMe/TCP and iSCSI targets
 vm-attach      the attach agent on two versions of Linux in a VM
 vm-zfs         kernel ZFS in a VM reads what replicas wrote
@@ -31,6 +35,7 @@ vm-zvol        replicas on kernel ZFS in a VM'
 
 DISK_TESTS='Disks|VhostUser|VolumeOnDisks|Drain'
 FAULT_TESTS='Storm|Partition|Node|AllGoesOn|Zones|Replaced|ReplicasOnline|LevelsOnline|OldBackup|Garbage'
+VM_FAULT_TESTS='Fenced|Shutdown|PowerCuts'
 STORAGE_1='multiVolume|snapshottable|Ephemeral-volume'
 
 list_names() { cut -d' ' -f1 <<<"$PARTS"; }
@@ -48,6 +53,17 @@ storage_suite() {
 }
 
 helm_tests() { tests helm -tags e2e,helm -count 1 -timeout 20m -run '^TestHelm$' ./test/e2e -helm "$(hack/lab/build.sh helm)/helm"; }
+
+add_vm() { hack/setup.sh --vm && hack/lab/lab add-vm "$1"; }
+
+# vm_tests KERNEL FLAG...
+vm_tests() {
+  stage "a node with the $1 kernel" add_vm "$1"
+  [ $STAGE_RESULT = FAILED ] || stage "tests on that node" tests_like_programs vm -tags e2e,vm -count 1 -timeout 3h ./test/e2e "${@:2}"
+}
+
+# on_vm gives a silent node as much time as Kubernetes does by default.
+on_vm() { CASK_LAB_GRACE=50s on_cluster vm_tests "$@"; }
 
 run_part() {
   case $1 in
@@ -85,6 +101,8 @@ run_part() {
   debian-13) stage "Debian 13" hack/debian-13.sh ;;
   kube-oldest) make_stage versions VERSIONS=1.30.3 ;;
   kube-newest) make_stage versions VERSIONS=1.37.3 ;;
+  node-*) on_vm "${1#node-}" -run "^TestVM" -skip "^TestVM($VM_FAULT_TESTS)" ;;
+  faults-*) on_vm "${1#faults-}" -run "^TestVM($VM_FAULT_TESTS)" -power-cuts "${POWER_CUTS:-2}" ;;
   vm-targets)
     make_stage vm-nvme
     make_stage vm-iscsi

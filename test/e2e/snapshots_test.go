@@ -21,9 +21,16 @@ func (c pvc) in(ns string) string {
 		cmp.Or(c.access, "ReadWriteOnce"), cmp.Or(c.mode, "Filesystem"), cmp.Or(c.size, "400Mi"), cmp.Or(c.source, "null"))
 }
 
-// using makes claims, and a pod that has the first at /data and the second at /log. A raw block
-// volume is at /dev/data. It waits for the pod.
+// using calls createPodUsing, and waits for the pod.
 func using(t *testing.T, ns, name, node string, claims ...pvc) {
+	t.Helper()
+	createPodUsing(t, ns, name, node, claims...)
+	ready(t, ns, name)
+}
+
+// createPodUsing makes claims, and a pod that has the first at /data and the second at /log. A raw
+// block volume is at /dev/data or /dev/log.
+func createPodUsing(t *testing.T, ns, name, node string, claims ...pvc) {
 	t.Helper()
 	var objects, volumes, mounts, devices string
 	for i, c := range claims {
@@ -39,7 +46,6 @@ func using(t *testing.T, ns, name, node string, claims ...pvc) {
 	apply(t, objects+fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: %s}, spec: {nodeName: %q, terminationGracePeriodSeconds: 0, volumes: [%s], "+
 		"containers: [{name: c, image: %q, imagePullPolicy: IfNotPresent, command: [sleep, infinity], securityContext: {runAsUser: 0}, volumeMounts: [%s], volumeDevices: [%s]}]}}",
 		name, ns, node, volumes, image, mounts, devices))
-	ready(t, ns, name)
 }
 
 // single is for volumes whose replicas do not matter.

@@ -35,7 +35,7 @@ load_into() {
   shift
   for tar in "$@"; do
     grep -qsxF "$(import_record "$tar")" "$loaded" && continue
-    node_exec "$i" ctr -n k8s.io images import "$tar" >>"$DIR/log/import.node$i.log" 2>&1 || {
+    node_exec "$i" ctr -n k8s.io images import - <"$tar" >>"$DIR/log/import.node$i.log" 2>&1 || {
       echo "error: node $i did not take $tar; read $DIR/log/import.node$i.log" >&2
       return 1
     }

@@ -21,8 +21,7 @@ node_network_up() {
   space=$(node_namespace "$i")
   ip netns add "$space"
   ip -n "$NAME" link add "node$i" type veth peer name eth0 netns "$space"
-  ip -n "$NAME" link set "node$i" master lab0 up
-  ip -n "$NAME" route replace "10.244.$i.0/24" via "10.89.0.1$i"
+  join_bridge "$i"
   ip -n "$space" addr add "10.89.0.1$i/24" dev eth0
   ip -n "$space" link set lo up
   ip -n "$space" link set eth0 up
@@ -30,6 +29,16 @@ node_network_up() {
   for j in $(seq "$NODES_MAX"); do
     [ "$j" = "$i" ] || ip -n "$space" route add "10.244.$j.0/24" via "10.89.0.1$j"
   done
+}
+
+vm_network_up() {
+  ip -n "$NAME" tuntap add "node$1" mode tap
+  join_bridge "$1"
+}
+
+join_bridge() {
+  ip -n "$NAME" link set "node$1" master lab0 up
+  ip -n "$NAME" route replace "10.244.$1.0/24" via "10.89.0.1$1"
 }
 
 node_network_down() {

@@ -8,10 +8,14 @@ node_up() {
   local dir
   dir=$(node_dir "$1")
   recall "$dir/pid" >/dev/null && die "node $1 is running already"
-  mkdir -p "$dir"/lib/{kubelet,containerd,cni,cask} "$dir"/{log,etc}
   rm -f "$dir/partitioned" "$dir/pid"
-  note_attachments
   node_network_down "$1" # still there if the node was killed from outside
+  if is_vm "$1"; then
+    vm_up "$1"
+    return
+  fi
+  mkdir -p "$dir"/lib/{kubelet,containerd,cni,cask} "$dir"/{log,etc}
+  note_attachments
   node_network_up "$1"
   spawn "$dir/pid" "$(node_namespace "$1")" "$LAB/node-init" "$1"
 }
@@ -24,6 +28,10 @@ node_ready() {
 # node_kill I is a power cut: silence on the network first, then nothing runs.
 node_kill() {
   local loops connections status=0
+  if is_vm "$1"; then
+    vm_kill "$1"
+    return
+  fi
   note_attachments
   mapfile -t loops < <(node_loops "$1" | sort -u)
   mapfile -t connections < <(node_fuse_devices "$1")
@@ -59,8 +67,11 @@ node_heal() {
 node_exec() {
   local pid
   pid=$(recall "$(node_dir "$1")/pid") || die "node $1 is not running; start it with: lab node-up $1"
-  shift
-  PATH=$DIR/bin:$PATH nsenter -t "$pid" -m -p -n -u -i -- "$@"
+  if is_vm "$1"; then
+    vm_exec "$@"
+  else
+    PATH=$DIR/bin:$PATH nsenter -t "$pid" -m -p -n -u -i -- "${@:2}"
+  fi
 }
 
 node_state() {

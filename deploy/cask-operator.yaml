@@ -3893,6 +3893,7 @@ spec:
         - node
         - --kubelet-dir=/var/lib/kubelet
         - --namespace=cask-system
+        - --memory-limit=$(MEMORY_LIMIT)
         - --trim-interval=24h
         env:
         - name: NODE_NAME
@@ -3900,6 +3901,11 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
+        - name: MEMORY_LIMIT
+          valueFrom:
+            resourceFieldRef:
+              divisor: "1"
+              resource: limits.memory
         image: localhost/cask-csi:dev
         livenessProbe:
           failureThreshold: 6

@@ -62,6 +62,7 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&s.Health, "health", ":9809", "HTTP address of /healthz; empty disables it")
 	f.Int64Var(&s.MaxVolumes, "max-volumes", 128, "maximum number of volumes attached to this node")
 	f.DurationVar(&s.TrimInterval, "trim-interval", 24*time.Hour, "how often to trim each mounted volume, which releases its free space in the replicas; 0 disables trimming")
+	f.Int64Var(&s.MemoryLimit, "memory-limit", 0, "memory limit of this container in bytes, within which file systems are checked; 0: none")
 	f.BoolVar(&s.Events, "events", true, "record an event on a Volume when it is attached")
 	return c
 }

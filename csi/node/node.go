@@ -69,6 +69,8 @@ type Options struct {
 	OpenKeys func(ctx context.Context, node string, way publishcontext.Context) (dhchap.Secrets, error)
 	// TrimEvery is the time between two trims of a mounted file system; 0: none.
 	TrimEvery time.Duration
+	// CheckMemory is how many bytes a check of a file system may allocate; 0: any number.
+	CheckMemory int64
 	// Untrimmed is a directory for the names of volumes that are mounted with
 	// nodiscard, which no mount table shows. When empty, they are trimmed too.
 	Untrimmed string
@@ -275,7 +277,7 @@ func (s *Server) mount(q *csi.NodeStageVolumeRequest, way publishcontext.Context
 	}
 	err := s.mounts.FormatAndMount(mount.Request{
 		Source: info.Device, Target: q.GetStagingTargetPath(), FSType: capability.FileSystem(q.GetVolumeCapability()),
-		Options: q.GetVolumeCapability().GetMount().GetMountFlags(), ReadOnly: info.Spec.ReadOnly,
+		Options: q.GetVolumeCapability().GetMount().GetMountFlags(), ReadOnly: info.Spec.ReadOnly, CheckMemory: s.opt.CheckMemory,
 		Volume: strings.TrimSpace(q.GetVolumeId() + " " + way.UID), Unused: way.Unused, Copy: way.Copy, SkipJournal: capability.Shared(q.GetVolumeCapability()),
 		Adapted: func(fsType string, dropped []string) {
 			s.opt.Log.Warn("the volume keeps the file system of its source, not that of its StorageClass", "volume", q.GetVolumeId(), "fsType", fsType, "droppedOptions", dropped)
@@ -295,6 +297,8 @@ func mountError(volume string, err error) error {
 			"StorageClass; %s; if nothing on it is needed, delete the claim and create a new one", volume, err, byHand)
 	case errors.Is(err, mount.ErrDamaged):
 		return status.Errorf(codes.FailedPrecondition, "volume %s: %v; %s; if nothing on it is needed, delete the claim and create a new one", volume, err, byHand)
+	case errors.Is(err, mount.ErrCheckMemory):
+		return status.Errorf(codes.ResourceExhausted, "volume %s: %v; raise the chart value resources.csiNode.limits.memory, or %s", volume, err, byHand)
 	case errors.Is(err, mount.ErrUnformatted):
 		return status.Errorf(codes.FailedPrecondition, "volume %s: %v; let a pod write to it first", volume, err)
 	}

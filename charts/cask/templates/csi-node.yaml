@@ -29,6 +29,7 @@ spec:
             - node
             - --kubelet-dir={{ $kubeletDir }}
             - --namespace={{ .Release.Namespace }}
+            - --memory-limit=$(MEMORY_LIMIT)
             {{- /* `default` would also replace 0, which turns trimming off. */}}
             - --trim-interval={{ kindIs "invalid" .Values.trimInterval | ternary "24h" .Values.trimInterval }}
             {{- with include "cask.logLevel" . }}
@@ -40,6 +41,11 @@ spec:
                 fieldRef:
                   apiVersion: v1
                   fieldPath: spec.nodeName
+            - name: MEMORY_LIMIT
+              valueFrom:
+                resourceFieldRef:
+                  resource: limits.memory
+                  divisor: "1"
           ports:
             - name: health
               containerPort: 9809

@@ -5,6 +5,7 @@ package mount
 import (
 	"errors"
 	"os"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -86,4 +87,25 @@ func TestLockOutlivesItsProcess(t *testing.T) {
 	if err := program.Wait(); err != nil {
 		t.Error(err)
 	}
+}
+
+// A full check that would exceed the container's memory is refused, and loses nothing.
+func TestCheckStaysWithinMemory(t *testing.T) {
+	d := newDevice(t, 256<<30)
+	run(t, "mkfs.ext4", "-q", "-O", "^has_journal", "-E", "nodiscard", d.path)
+	if err := d.mount("ext4"); err != nil {
+		t.Fatal(err)
+	}
+	d.fill()
+	d.unmount()
+	run(t, "debugfs", "-w", "-R", "ssv state 2", d.path) // has errors
+	r := Request{Source: d.path, Target: d.target, FSType: "ext4", CheckMemory: 2 << 20}
+	if err := FormatAndMount(r); !errors.Is(err, ErrCheckMemory) {
+		t.Fatalf("got %v, want %v", err, ErrCheckMemory)
+	}
+	r.CheckMemory = 12<<20 + int64(runtime.NumCPU())<<20
+	if err := FormatAndMount(r); err != nil {
+		t.Fatal(err)
+	}
+	d.wantFiles()
 }

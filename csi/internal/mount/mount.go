@@ -132,6 +132,8 @@ type Request struct {
 	Adapted func(fsType string, droppedOptions []string)
 	// SkipJournal is for a device that can never be written to, so that no journal can be replayed.
 	SkipJournal bool
+	// CheckMemory is how many bytes e2fsck may allocate; 0: any number.
+	CheckMemory int64
 }
 
 // Grow makes the file system on the device r.Source, mounted at r.Target, as large

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,6 +23,26 @@ const (
 	fsckUncorrected = 4
 )
 
+// ErrCheckMemory means that a file system is too large to be checked within Request.CheckMemory.
+var ErrCheckMemory = errors.New("e2fsck needs more memory")
+
+// e2fsck runs e2fsck -p within its memory. With cgroup v2, an OOM kill would end the whole container.
+func (d disk) e2fsck(args ...string) ([]byte, error) {
+	args = slices.Concat([]string{"e2fsck", "-p"}, args, []string{d.Source})
+	if d.CheckMemory > 0 {
+		// It starts a thread for each CPU, and their stacks count too: 8 MiB each by default.
+		args = append([]string{"prlimit", "--stack=524288", fmt.Sprint("--data=", d.CheckMemory)}, args...)
+	}
+	out, err := d.run(args[0], args[1:]...)
+	if err != nil && outOfMemory.Match(out) {
+		err = fmt.Errorf("the ext4 on %s must be checked, but %w than %d MiB: %s", d.Source, ErrCheckMemory, d.CheckMemory>>20, tail(out))
+	}
+	return out, err
+}
+
+// outOfMemory matches the messages of libext2fs, malloc, e2fsck itself and pthread_create.
+var outOfMemory = regexp.MustCompile("Memory allocation failed|Cannot allocate memory|Can't allocate|Resource temporarily unavailable")
+
 // check has ext4 checked and repaired as at a boot: only what loses nothing. It takes
 // a moment if the file system was unmounted, or has a journal and no errors. An
 // xfs is checked by its log, when it is mounted.
@@ -28,7 +50,10 @@ func (d disk) check() error {
 	if d.FSType != "ext4" {
 		return nil
 	}
-	out, err := d.run("e2fsck", "-p", d.Source)
+	out, err := d.e2fsck()
+	if errors.Is(err, ErrCheckMemory) {
+		return err
+	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && (exit.ExitCode() < 0 || exit.ExitCode()&fsckUncorrected == 0) {
 		return nil // repaired; or killed, or not able to: then the kernel judges whether it can be mounted
@@ -123,7 +148,10 @@ func (c superblockCopy) restore(d disk) error {
 	if !strings.Contains(string(out), "Type: directory") {
 		return fmt.Errorf("%s has a copy of an ext4 superblock, but no root directory (next, if it was an ext4: %s): %w", d.Source, byHand, ErrDamaged)
 	}
-	out, err := d.run("e2fsck", "-p", "-b", block, "-B", size, d.Source)
+	out, err := d.e2fsck("-b", block, "-B", size)
+	if errors.Is(err, ErrCheckMemory) {
+		return err
+	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode()&^(fsckCorrected|fsckReboot) == 0 {
 		return nil

@@ -33,7 +33,11 @@ type Node struct {
 	MaxVolumes   int64
 	Events       bool          // write one on a Volume when it is attached
 	TrimInterval time.Duration // between two trims of a mounted file system; 0: none
+	MemoryLimit  int64         // of the container, in bytes; 0: none
 }
+
+// ownMemory is the part of the container's limit that the plugin keeps for itself.
+const ownMemory = 64 << 20
 
 // withDefaults has each path that is empty below the kubelet's directory.
 func (n Node) withDefaults() (Node, error) {
@@ -57,6 +61,9 @@ func (n Node) Run(ctx context.Context) error {
 	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: attacher, Log: n.Log,
 		TrimEvery: n.TrimInterval, Untrimmed: filepath.Join(n.KubeletDir, "plugins", n.Name, "untrimmed"),
 		Frozen: filepath.Join(n.KubeletDir, "plugins", n.Name, "frozen")}
+	if n.MemoryLimit > 0 {
+		o.CheckMemory = max(n.MemoryLimit-ownMemory, n.MemoryLimit/2)
+	}
 	parts := []runnable.Runnable{n.probes("csi-node")}
 	api, err := connect(n.Kubeconfig)
 	if err != nil {

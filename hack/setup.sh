@@ -28,7 +28,7 @@ JUDGES=(zfsutils-linux libzfslinux-dev e2fsprogs xfsprogs fio fuse3 jq spin qemu
 ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
 PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}")
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
-VM=(qemu-system-x86 busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
+VM=(qemu-system-x86 openssh-client busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
 RELEASE=(gcc-aarch64-linux-gnu)
 # The tests in a VM need Debian 12, and build with its installed ZFS.
 HOST_ZFS=(libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev)

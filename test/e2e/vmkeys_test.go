@@ -36,12 +36,11 @@ func (v vm) forceKernelPath(t *testing.T, ns string) {
 	})
 }
 
-// patchAttachPod changes the DaemonSet, and replaces the node's pod.
+// patchAttachPod changes the DaemonSet, and waits until the operator has replaced the node's pod.
 func (v vm) patchAttachPod(t *testing.T, operation string) {
 	t.Helper()
 	kubectl(t, "-n", "cask-system", "patch", "daemonset", "cask-attach", "--type=json", "-p", "["+operation+"]")
 	generation := kubectl(t, "-n", "cask-system", "get", "daemonset", "cask-attach", "-o", `jsonpath={.metadata.annotations.deprecated\.daemonset\.template\.generation}`)
 	pods := query{kind: "Pod", ns: "cask-system", labels: "app.kubernetes.io/component=cask-attach", fields: "spec.nodeName=" + string(v)}
-	kubectl(t, "-n", "cask-system", "delete", "pod", "-l", pods.labels+",pod-template-generation!="+generation, "--field-selector", pods.fields)
 	awaitField(t, vmPatience, pods, `{.items[*].metadata.labels.pod-template-generation} {.items[*].status.conditions[?(@.type=="Ready")].status}`, fmt.Sprint(generation, " True"))
 }

@@ -35,7 +35,7 @@ vm-zvol        replicas on kernel ZFS in a VM'
 
 DISK_TESTS='Disks|VhostUser|VolumeOnDisks|Drain'
 FAULT_TESTS='Storm|Partition|Node|AllGoesOn|Zones|Replaced|ReplicasOnline|LevelsOnline|OldBackup|Garbage'
-VM_FAULT_TESTS='Fenced|Shutdown|PowerCuts'
+VM_FAULT_TESTS='Fenced|Shutdown|PowerCut'
 STORAGE_1='multiVolume|snapshottable|Ephemeral-volume'
 
 list_names() { cut -d' ' -f1 <<<"$PARTS"; }

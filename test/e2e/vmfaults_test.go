@@ -7,6 +7,7 @@ import (
 	"flag"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,10 +43,13 @@ func TestVMFencedNodeReturns(t *testing.T) {
 var ioErrors = regexp.MustCompile(`.*(I/O error|EXT4-fs error|Aborting journal|blocked for more than).*`)
 
 // TestVMShutdown: systemctl poweroff writes the page cache to the volumes, and the node gets off.
-// The volume in user space also has its only replica there, so all kinds of pods must outlive the application.
+// The volume in user space also has its target and its only replica there, so all kinds of pods must outlive the application.
 func TestVMShutdown(t *testing.T) {
 	v := theVM(t)
 	ns := bothPaths(t, v.localPool(t))
+	startApp(t, ns, nodes(t)[0], pvc{}) // formats faster
+	deleteAndWait(t, thePod(ns, "app"))
+	v.takeTarget(t, appVolumes(t, ns)[1])
 	startApp(t, ns, v, pvc{})
 	v.stopWriteback(t)
 	sh(t, ns, "app", "seq 300000 | tee /data/f > /log/f")
@@ -67,25 +71,68 @@ func TestVMShutdown(t *testing.T) {
 	sh(t, ns, "app", "seq 300000 | cmp - /data/f; seq 300000 | cmp - /log/f")
 }
 
-// TestVMPowerCuts cuts the power under writes. The node has the pod, and the only replica of one
-// volume, so no other copy can make up for a flush that did not reach the disk.
+// takeTarget moves the target of a volume to the node.
+func (v vm) takeTarget(t *testing.T, volume string) {
+	t.Helper()
+	others := slices.DeleteFunc(nodes(t), func(node string) bool { return node == string(v) })
+	kubectl(t, append([]string{"cordon"}, others...)...)
+	defer kubectl(t, append([]string{"uncordon"}, others...)...)
+	targets := volumePods(volume, "cask.storage/role=target")
+	forceDeletePods(t, targets)
+	awaitField(t, vmPatience, targets, "{.items[*].spec.nodeName} {.items[*].status.containerStatuses[0].ready}", string(v)+" true")
+}
+
+// TestVMPowerCutUnderPod: the node of the application loses power under writes. The pod goes on
+// elsewhere, and can return to the node, which still has the state files of its attachments.
+func TestVMPowerCutUnderPod(t *testing.T) {
+	v, ns := theVM(t), bothPaths(t, nil)
+	startApp(t, ns, v, pvc{})
+	v.sh(t, "sync")
+	l := &ledger{ns: ns}
+	l.start(t, "app")
+	v.cutPower(t, l)
+	l.abandon()
+	awaitGone(t, vmPatience, thePod(ns, "app"))
+	startApp(t, ns, nodes(t)[0], pvc{})
+	l.check(t, "app")
+	v.restorePower(t)
+	moveApp(t, ns, v, pvc{})
+	l.check(t, "app")
+}
+
+// TestVMPowerCuts cuts the power of the node that has the only replica of a volume, under writes.
+// So no other copy can make up for a flush that did not reach the disk. The writer sees no error.
 func TestVMPowerCuts(t *testing.T) {
 	v := theVM(t)
 	ns := bothPaths(t, v.localPool(t))
-	startApp(t, ns, v, pvc{})
+	startApp(t, ns, nodes(t)[0], pvc{})
 	l := &ledger{ns: ns}
+	l.start(t, "app")
 	for round := 1; round <= *powerCuts; round++ {
-		v.stopWriteback(t)
-		v.sh(t, "rm -f /canary; sync; echo cached > /canary")
-		l.start(t, "app")
-		l.progress(t, rand.Int64N(200))
-		v.lab(t, "node-kill")
-		l.abandon()
 		start := time.Now()
-		v.lab(t, "node-up")
-		v.sh(t, "! grep -s cached /canary") // or the cut was too kind
-		moveApp(t, ns, v, pvc{})
+		v.cutPower(t, l)
+		v.restorePower(t)
+		l.progress(t, 2)
 		l.check(t, "app")
 		t.Logf("power cut %d: all of 2 × %d flushed records are there, after %v", round, l.flushed.Load(), time.Since(start).Round(time.Second))
 	}
+	l.stop(t, "app")
+	moveApp(t, ns, nodes(t)[1], pvc{}) // which has cached nothing
+	l.check(t, "app")
+}
+
+// cutPower switches the node off at a random record, with a file that is only in its page cache.
+func (v vm) cutPower(t *testing.T, l *ledger) {
+	t.Helper()
+	v.sh(t, "sysctl -w vm.dirty_writeback_centisecs=0; rm -f /canary; sync /; echo cached > /canary")
+	l.progress(t, 10+rand.Int64N(100))
+	v.lab(t, "node-kill")
+}
+
+// restorePower fails if the cut was too kind.
+func (v vm) restorePower(t *testing.T) {
+	t.Helper()
+	v.lab(t, "node-up")
+	v.await(t, "true")
+	v.sh(t, "! grep -s cached /canary")
 }

@@ -4,7 +4,7 @@
 
 # What emulation makes slow, and no test is about: random addresses, for which QEMU translates each
 # program again; the clearing of pages; and units for hardware that the node does not have.
-VM_SHORTCUTS="mitigations=off nokaslr norandmaps init_on_alloc=0 audit=0 no_timer_check systemd.show_status=false
+VM_SHORTCUTS="mitigations=off nokaslr norandmaps init_on_alloc=0 audit=0 no_timer_check cryptomgr.notests systemd.show_status=false
   systemd.getty_auto=no systemd.gpt_auto=no systemd.ssh_auto=no $(echo systemd.mask={getty.target,timers.target,e2scrub_reap.service,modprobe@{drm,efi_pstore,configfs}.service})"
 
 is_vm() { [ -e "$(node_dir "$1")/kernel" ]; }

@@ -91,7 +91,6 @@ func TestVMPowerCutUnderPod(t *testing.T) {
 	l := &ledger{ns: ns}
 	l.start(t, "app")
 	v.cutPower(t, l)
-	l.abandon()
 	awaitGone(t, vmPatience, thePod(ns, "app"))
 	startApp(t, ns, nodes(t)[0], pvc{})
 	l.check(t, "app")
@@ -101,24 +100,23 @@ func TestVMPowerCutUnderPod(t *testing.T) {
 }
 
 // TestVMPowerCuts cuts the power of the node that has the only replica of a volume, under writes.
-// So no other copy can make up for a flush that did not reach the disk. The writer sees no error.
+// So no other copy can make up for a flush that did not reach the disk. Writes that were not
+// flushed are lost, so the pod gets I/O errors. It restarts on a node that has cached nothing.
 func TestVMPowerCuts(t *testing.T) {
 	v := theVM(t)
 	ns := bothPaths(t, v.localPool(t))
 	startApp(t, ns, nodes(t)[0], pvc{})
 	l := &ledger{ns: ns}
-	l.start(t, "app")
 	for round := 1; round <= *powerCuts; round++ {
 		start := time.Now()
+		l.start(t, "app")
 		v.cutPower(t, l)
 		v.restorePower(t)
-		l.progress(t, 2)
+		awaitCondition(t, vmPatience, theVolume(appVolumes(t, ns)[1]), "Serving")
+		moveApp(t, ns, nodes(t)[round%2], pvc{})
 		l.check(t, "app")
 		t.Logf("power cut %d: all of 2 × %d flushed records are there, after %v", round, l.flushed.Load(), time.Since(start).Round(time.Second))
 	}
-	l.stop(t, "app")
-	moveApp(t, ns, nodes(t)[1], pvc{}) // which has cached nothing
-	l.check(t, "app")
 }
 
 // cutPower switches the node off at a random record, with a file that is only in its page cache.
@@ -127,6 +125,7 @@ func (v vm) cutPower(t *testing.T, l *ledger) {
 	v.sh(t, "sysctl -w vm.dirty_writeback_centisecs=0; rm -f /canary; sync /; echo cached > /canary")
 	l.progress(t, 10+rand.Int64N(100))
 	v.lab(t, "node-kill")
+	l.abandon()
 }
 
 // restorePower fails if the cut was too kind.

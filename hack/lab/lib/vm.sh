@@ -61,14 +61,15 @@ vm_make_disk() {
 }
 
 # vm_up I boots the node. The console goes to log/console.log. One CPU, without the features
-# that are slow to emulate, does the most work for its host's time.
+# that are slow to emulate, does the most work for its host's time. The network card keeps its
+# name: if networkd finds it during a rename, it never configures it.
 vm_up() {
   local dir
   dir=$(node_dir "$1")
   vm_network_up "$1"
   setsid nsenter --net="/run/netns/$NAME" qemu-system-x86_64 -M q35 -accel tcg,tb-size=1024 -cpu max,-erms,-la57,-pku,-smap -smp 1 -m 4096 \
     -nodefaults -no-user-config -display none -no-reboot -serial stdio -kernel "$dir/kernel" -initrd "$dir/initrd" \
-    -append "root=/dev/vda rw console=ttyS0 loglevel=5 panic=-1 $(xargs <<<"$VM_SHORTCUTS")" \
+    -append "root=/dev/vda rw console=ttyS0 loglevel=5 panic=-1 net.ifnames=0 $(xargs <<<"$VM_SHORTCUTS")" \
     -drive "file=$dir/disk.qcow2,if=virtio,cache=unsafe" -device virtio-rng-pci \
     -netdev "tap,id=lab,ifname=node$1,script=no,downscript=no" -device "virtio-net-pci,netdev=lab,romfile=,mac=52:54:00:00:00:1$1" \
     >>"$dir/log/console.log" 2>&1 </dev/null 9>&- &

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/apitest"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 )
 
@@ -55,7 +56,7 @@ func TestAttachPodIsReplaced(t *testing.T) {
 		t.Errorf("the pod has not moved to its own DaemonSet: %+v", old.ObjectMeta)
 	}
 
-	node, err := client.New(as(w.cfg, "cask-csi-node"), client.Options{Scheme: w.c.Scheme()})
+	node, err := client.New(apitest.InPod(as(w.cfg, "cask-csi-node"), "cask-csi-node-a", "n1"), client.Options{Scheme: w.c.Scheme()})
 	w.must(err)
 	report := attachments.Report{Node: "n1", Agent: w.attachPod(&ds, "cask-attach-new").Name,
 		Attachments: []attachments.Attachment{{Volume: "v", Path: "user-space", Pod: old.Name}}}

@@ -31,20 +31,23 @@ const confinedNamespace = "storage"
 // holders are the pods whose tokens the writes use. One without a name has a token that is bound
 // to no pod. One without a node has a token as from a cluster that leaves the node out.
 var holders = map[string]struct{ account, pod, node string }{
-	"target of a":       {"cask-target", "a-ctrl-5d8f7c9b6d-", "ready"},
-	"target of a-ctrl":  {"cask-target", "a-ctrl-ctrl-5d8f7c9b6d-", "ready"},
-	"target of longest": {"cask-target", longestVolume + "-ctrl-5d8f7c9b6d-", "ready"},
-	"terminating":       {"cask-target", "b-ctrl-5d8f7c9b6d-", "lost"},
-	"unbound target":    {"cask-target", "", ""},
-	"ioc":               {"cask-ioc", "ioc-p-", "ready"},
-	"ioc without node":  {"cask-ioc", "ioc-p-", ""},
-	"unbound ioc":       {"cask-ioc", "", ""},
-	"plugin":            {"cask-csi-node", "cask-csi-node-", "ready"},
-	"other plugin":      {"cask-csi-node", "cask-csi-node-", "lost"},
-	"attach":            {"cask-attach", "cask-attach-", "ready"},
-	"replica":           {"cask-replica", "a-rep-r0-", "ready"},
-	"operator":          {"cask-operator", "cask-operator-", "ready"},
-	"controller":        {"cask-csi-controller", "cask-csi-controller-", "ready"},
+	"target of a":         {"cask-target", "a-ctrl-5d8f7c9b6d-", "ready"},
+	"target of a-ctrl":    {"cask-target", "a-ctrl-ctrl-5d8f7c9b6d-", "ready"},
+	"target of longest":   {"cask-target", longestVolume + "-ctrl-5d8f7c9b6d-", "ready"},
+	"terminating":         {"cask-target", "b-ctrl-5d8f7c9b6d-", "lost"},
+	"unbound target":      {"cask-target", "", ""},
+	"ioc":                 {"cask-ioc", "ioc-p-", "ready"},
+	"ioc without node":    {"cask-ioc", "ioc-p-", ""},
+	"unbound ioc":         {"cask-ioc", "", ""},
+	"plugin":              {"cask-csi-node", "cask-csi-node-", "ready"},
+	"other plugin":        {"cask-csi-node", "cask-csi-node-", "lost"},
+	"plugin of longest":   {"cask-csi-node", "cask-csi-node-", longestNode},
+	"plugin without node": {"cask-csi-node", "cask-csi-node-", ""},
+	"unbound plugin":      {"cask-csi-node", "", ""},
+	"attach":              {"cask-attach", "cask-attach-", "ready"},
+	"replica":             {"cask-replica", "a-rep-r0-", "ready"},
+	"operator":            {"cask-operator", "cask-operator-", "ready"},
+	"controller":          {"cask-csi-controller", "cask-csi-controller-", "ready"},
 }
 
 // confinedCluster has the chart's roles and policies, and the objects of testdata/admission.yaml.
@@ -58,7 +61,7 @@ type confinedCluster struct {
 // TestAdmission sends each write of admission_writes_test.go to a real API server, with a real token.
 func TestAdmission(t *testing.T) {
 	c := startConfinedCluster(t)
-	for _, w := range slices.Concat(targetWrites, nodeWrites, operatorWrites, controllerWrites) {
+	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites) {
 		err := c.send(t, w)
 		switch {
 		case w.refusal == allowed && err != nil:
@@ -187,6 +190,7 @@ func (c *confinedCluster) awaitPolicies(t *testing.T) {
 	for _, w := range []write{
 		{"target of a", "update Volume/b status", `{status: {epoch: 9}}`, "cask-confine-targets"},
 		{"ioc", "patch Volume/b status", `{status: {epoch: 9}}`, "cask-confine-nodes"},
+		{"ioc", "patch Event/report-of-lost", `{count: 2}`, "cask-confine-reports"},
 		{"operator", "delete Node/ready", "", "cask-confine-operator"},
 		{"controller", "delete PersistentVolume/foreign", "", "cask-confine-csi-controller"},
 		{"operator", "update Secret/registry", `{stringData: {a: b}}`, "cask-confine-secrets"},

@@ -1,5 +1,12 @@
 package deploy_test
 
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/cask-storage/cask/internal/rules/attachments"
+)
+
 // write is a request of one of the holders, and what becomes of it.
 type write struct {
 	holder  string
@@ -12,6 +19,7 @@ const (
 	allowed       = ""
 	noRight       = "cannot" // RBAC says: User … cannot VERB resource …
 	longestVolume = "longest-name-of-fifty-letters-aaaaaaaaaaaaaaaaaaaa"
+	longestNode   = longestVolume + "." + longestVolume + "." + longestVolume + "." + longestVolume + ".a-node-can-have-two-hundred-and-fifty-three-chars"
 	newCondition  = `status: "True", reason: R, message: "", lastTransitionTime: "2026-01-01T00:00:00Z"`
 )
 
@@ -105,6 +113,40 @@ var nodeWrites = []write{
 	{"plugin", "get Secret/a-peers", "", noRight},
 	{"plugin", "get VolumeAttachment/ours", "", noRight}, // it has sealed keys
 	{"attach", "get Volume/a", "", noRight},
+}
+
+// encodeReport returns the Event that the node plugin of a node writes.
+func encodeReport(node string) string {
+	event := attachments.Report{Node: node}.Event(confinedNamespace, time.Now())
+	event.APIVersion, event.Kind = "v1", "Event"
+	text, _ := json.Marshal(event) // an Event always encodes
+	return string(text)
+}
+
+const (
+	otherReport = `{metadata: {annotations: {cask.storage/attachments: other}}}`
+	newEvent    = `{apiVersion: v1, kind: Event, metadata: {namespace: storage, generateName: e}, involvedObject: {kind: Pod, namespace: storage, name: p}}`
+)
+
+// The operator deletes an attach pod when the report of its node says that it is not needed.
+var reportWrites = []write{
+	{"plugin", "create", encodeReport("ready"), allowed},
+	{"plugin of longest", "create", encodeReport(longestNode), allowed},
+	{"plugin without node", "create", encodeReport("ready"), allowed},
+	{"other plugin", "patch Event/report-of-lost", otherReport, allowed},
+	{"plugin", "patch Event/no-report", `{metadata: {annotations: {cask.storage/attachments: x}}, source: {host: ready}}`, allowed},
+	{"plugin", "create", newEvent, allowed},
+	{"target of a", "create", newEvent, allowed},
+	{"ioc", "patch Event/no-report", `{count: 2}`, allowed},
+
+	{"plugin", "create", encodeReport("lost"), "only its own attachments"},
+	{"plugin", "patch Event/report-of-lost", otherReport, "only its own attachments"},
+	{"plugin", "patch Event/report-of-lost", `{source: {host: ready}}`, "only its own attachments"},
+	{"plugin", "patch Event/report-of-lost", `{metadata: {annotations: null}}`, "only its own attachments"},
+	{"unbound plugin", "create", encodeReport("ready"), "only a CSI node pod"},
+	{"target of a", "create", encodeReport("ready"), "only a CSI node pod"},
+	{"ioc", "create", encodeReport("ready"), "only a CSI node pod"},
+	{"ioc", "patch Event/report-of-lost", `{reason: Other}`, "only a CSI node pod"},
 }
 
 const (

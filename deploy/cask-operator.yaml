@@ -3103,6 +3103,49 @@ metadata:
   labels:
     app.kubernetes.io/component: cask-confine
     app.kubernetes.io/name: cask
+  name: cask-confine-reports
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-target',
+      'system:serviceaccount:cask-system:cask-ioc', 'system:serviceaccount:cask-system:cask-csi-node']
+    name: account
+  matchConstraints:
+    matchPolicy: Exact
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: cask-system
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - events
+  validations:
+  - expression: size(variables.reports) == 0 || request.userInfo.username in ['system:serviceaccount:cask-system:cask-csi-node']
+      && request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([''])[0]
+      != ''
+    message: only a CSI node pod may report attachments
+    reason: Forbidden
+  - expression: variables.reports.all(o, variables.node in ['', string(o.?source.?host.orValue(''))])
+    messageExpression: '''node '' + variables.node + '' may report only its own attachments'''
+    reason: Forbidden
+  variables:
+  - expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+    name: node
+  - expression: '[dyn(object), dyn(oldObject)].filter(o, o != null && o.metadata.?annotations[?''cask.storage/attachments''].hasValue())'
+    name: reports
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
   name: cask-confine-operator
 spec:
   failurePolicy: Fail
@@ -3393,6 +3436,18 @@ metadata:
   name: cask-confine-nodes
 spec:
   policyName: cask-confine-nodes
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-reports
+spec:
+  policyName: cask-confine-reports
   validationActions:
   - Deny
 ---

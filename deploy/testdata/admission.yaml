@@ -71,6 +71,11 @@ status:
 ---
 {apiVersion: v1, kind: Pod, metadata: {name: terminating, namespace: default}, spec: {nodeName: lost, containers: [{name: c, image: i}]}}
 ---
+{apiVersion: v1, kind: Event, metadata: {name: report-of-lost, namespace: storage, annotations: {cask.storage/attachments: x}},
+  involvedObject: {kind: DaemonSet, namespace: storage, name: cask-attach}, source: {host: lost}}
+---
+{apiVersion: v1, kind: Event, metadata: {name: no-report, namespace: storage}, involvedObject: {kind: Pod, namespace: storage, name: p}}
+---
 {apiVersion: v1, kind: Secret, metadata: {name: a-peers, namespace: storage}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: registry, namespace: storage}}

@@ -126,6 +126,36 @@ spec:
       message: a node may only write status.frozen, and change status.step from Freezing to Quiet
       reason: Forbidden
 ---
+{{- /* The operator deletes an outdated attach pod by the report of its node, which is an Event (internal/rules/attachments). */}}
+{{ include "cask.policy" (list . "cask-confine-reports") }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Exact {{- /* No role has events.k8s.io. */}}
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}
+    resourceRules:
+      - {operations: [CREATE, UPDATE], apiGroups: [""], apiVersions: [v1], resources: [events]}
+  matchConditions:
+    - name: account
+      expression: {{ include "cask.cel.from" (list . "cask-target" "cask-ioc" "cask-csi-node") }}
+  variables:
+    - name: node
+      expression: {{ include "cask.cel.claim" "node-name" }}
+    - name: reports
+      expression: "[dyn(object), dyn(oldObject)].filter(o, o != null && o.metadata.?annotations[?'cask.storage/attachments'].hasValue())"
+  validations:
+    - expression: >-
+        size(variables.reports) == 0 ||
+        {{ include "cask.cel.from" (list . "cask-csi-node") }} && {{ include "cask.cel.claim" "pod-name" }} != ''
+      message: only a CSI node pod may report attachments
+      reason: Forbidden
+    {{- /* CEL cannot compute the hash in the name. Readers check that the name and the content agree with source.host. */}}
+    - expression: variables.reports.all(o, variables.node in ['', string(o.?source.?host.orValue(''))])
+      messageExpression: "'node ' + variables.node + ' may report only its own attachments'"
+      reason: Forbidden
+---
 {{ include "cask.policy" (list . "cask-confine-operator") }}
 spec:
   failurePolicy: Fail

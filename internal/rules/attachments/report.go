@@ -64,10 +64,12 @@ func (r Report) Event(namespace string, now time.Time) *corev1.Event {
 	}
 }
 
-// Decode returns the report in an Event, and false if it has none.
+// Decode returns the report in an Event, and false if it has none. The policy
+// cask-confine-reports lets a node write only its own name into Source.Host.
 func Decode(e *corev1.Event) (Report, bool) {
 	var r Report
-	if err := json.Unmarshal([]byte(e.Annotations[annotation]), &r); err != nil || e.Name != EventName(r.Node) {
+	err := json.Unmarshal([]byte(e.Annotations[annotation]), &r)
+	if err != nil || e.Name != EventName(r.Node) || e.Source.Host != r.Node {
 		return Report{}, false
 	}
 	return r, true

@@ -72,6 +72,7 @@ func TestChecks(t *testing.T) {
 		{"installed", s.testInstalled},
 		{"Cilium and OpenShift", s.testPlatforms},
 		{"uninstall", s.testUninstall},
+		{"manifest deleted once", s.testDeletedOnce},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			step.run(t)
@@ -237,6 +238,19 @@ func (s *server) testUninstall(t *testing.T) {
 	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)", "CustomResourceDefinition protectionpolicies.cask.storage, ")
 	s.kubectl(t, "", "annotate crd/volumes.cask.storage helm.sh/resource-policy-")
 	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): `helm uninstall`")
+}
+
+// testDeletedOnce leaves what the deletion of the manifest leaves while Volumes exist.
+func (s *server) testDeletedOnce(t *testing.T) {
+	s.kubectl(t, "", "annotate -n cask-system deployment/cask-operator crd/volumes.cask.storage meta.helm.sh/release-name-")
+	s.kubectl(t, "", "apply --validate=false -f deploy/cask-operator.yaml -l app.kubernetes.io/component=cask-keeps-volumes")
+	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)")
+	s.kubectl(t, "", "delete validatingadmissionpolicy cask-keeps-volumes")
+	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): Deleting the manifest")
+	s.kubectl(t, "", "delete -n cask-system deployment/cask-operator validatingadmissionpolicybinding/cask-keeps-volumes")
+	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): Deleting the manifest", "do not delete it again")
+	s.kubectl(t, "", "annotate crd/volumes.cask.storage meta.helm.sh/release-name=cask")
+	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)")
 }
 
 func TestChecksOfALargeCluster(t *testing.T) {

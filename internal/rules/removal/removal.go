@@ -12,6 +12,7 @@ import (
 type State struct {
 	Namespace   string
 	Installed   bool
+	Uninstalled bool   // the operator is known to be absent
 	HelmRelease string // empty if Helm has not installed Cask
 	// Unprotected says that nothing keeps the CRDs, and so the Volumes, when Cask is uninstalled.
 	Unprotected        bool
@@ -68,6 +69,9 @@ func explainUnprotected(s *State) findings.Problem {
 	p := findings.Problem{Severity: findings.Error, Check: "Unprotected",
 		What:   "Deleting the manifest would delete the CRDs with all Volumes, and the namespace with their keys: the admission policies that refuse this are missing.",
 		Remedy: "delete the volumes first, or apply cask-operator.yaml again, which has these policies"}
+	if s.Uninstalled {
+		p.Remedy = "do not delete it again; apply cask-operator.yaml, which has these policies"
+	}
 	if s.HelmRelease != "" {
 		p.What = "`helm uninstall` would delete the CRDs, and with them all Volumes and StoragePools."
 		p.Remedy = "delete the volumes first, or upgrade the release with crds.keep=true"
@@ -144,7 +148,7 @@ func listLeftovers(s *State) []leftover {
 		{stay("VolumeSnapshotClass", "These VolumeSnapshotClasses would stay.", "`kubectl delete volumesnapshotclass NAME`"), s.SnapshotClasses},
 	}
 	helmKeepsCRDs := s.HelmRelease != "" && !s.Unprotected
-	if helmKeepsCRDs || !s.Installed {
+	if helmKeepsCRDs || s.Uninstalled {
 		all = append(all, leftover{stay("CustomResourceDefinition", "These CRDs would stay.", "`kubectl delete crd NAME`, only when no Volume is left"), s.CRDs})
 	}
 	return all

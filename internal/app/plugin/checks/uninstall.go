@@ -23,6 +23,7 @@ const annotationHelmRelease = "meta.helm.sh/release-name"
 var (
 	kindCRD     = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
 	kindBinding = schema.GroupVersionKind{Group: "admissionregistration.k8s.io", Version: "v1", Kind: "ValidatingAdmissionPolicyBinding"}
+	kindPolicy  = kindBinding.GroupVersion().WithKind("ValidatingAdmissionPolicy")
 	kindBudget  = schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"}
 )
 
@@ -34,7 +35,8 @@ func Uninstall(ctx context.Context, cfg *rest.Config, namespace string) (*Report
 		return nil, err
 	}
 	s := &removal.State{Namespace: namespace}
-	if operator, found := r.findOperator(ctx, namespace); found == present {
+	operator, found := r.findOperator(ctx, namespace)
+	if s.Uninstalled = found == absent; found == present {
 		s.Installed, s.Namespace, s.HelmRelease = true, operator.Namespace, operator.Annotations[annotationHelmRelease]
 	}
 	r.gatherProtection(ctx, s)
@@ -44,9 +46,9 @@ func Uninstall(ctx context.Context, cfg *rest.Config, namespace string) (*Report
 		return nil, fmt.Errorf("read the cluster: %w", context.Cause(ctx))
 	}
 	s.Unread = r.unread
-	var found findings.Set
-	removal.Check(s, &found)
-	return reportUninstall(s, r.version, found.Sorted()), nil
+	var set findings.Set
+	removal.Check(s, &set)
+	return reportUninstall(s, r.version, set.Sorted()), nil
 }
 
 func reportUninstall(s *removal.State, version string, found []findings.Finding) *Report {
@@ -68,18 +70,24 @@ func reportUninstall(s *removal.State, version string, found []findings.Finding)
 
 // gatherProtection finds the CRDs, and whether an uninstall would keep them.
 func (r *reader) gatherProtection(ctx context.Context, s *removal.State) {
+	keptByHelm := false
 	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies"} {
 		crd, found := r.getMetadata(ctx, kindCRD, client.ObjectKey{Name: resource + "." + v1alpha1.GroupVersion.Group})
 		if found != present {
 			continue
 		}
 		s.CRDs = append(s.CRDs, crd.Name)
+		keptByHelm = keptByHelm || crd.Annotations[annotationHelmRelease] != ""
 		ofRelease := s.HelmRelease != "" && crd.Annotations[annotationHelmRelease] == s.HelmRelease
 		s.Unprotected = s.Unprotected || (ofRelease && crd.Annotations["helm.sh/resource-policy"] != "keep")
 	}
-	if s.Installed && s.HelmRelease == "" {
-		_, guard := r.getMetadata(ctx, kindBinding, client.ObjectKey{Name: "cask-keeps-volumes"})
-		s.Unprotected = guard == absent
+	// The first deletion of the manifest removes the operator and the guard. A second one would delete the Volumes.
+	afterManifest := s.Uninstalled && len(s.CRDs) > 0 && !keptByHelm
+	if afterManifest || (s.Installed && s.HelmRelease == "") {
+		guard := client.ObjectKey{Name: "cask-keeps-volumes"}
+		_, policy := r.getMetadata(ctx, kindPolicy, guard)
+		_, binding := r.getMetadata(ctx, kindBinding, guard)
+		s.Unprotected = policy == absent || binding == absent
 	}
 }
 

@@ -289,3 +289,26 @@ func TestUnreachable(t *testing.T) {
 		return len(entries) == 0
 	})
 }
+
+// The agent crashes, and the next one cannot be started at first, as when the node is out of
+// memory or PIDs. The supervisor must stay: the container would end with it.
+func TestAgentCannotBeRestarted(t *testing.T) {
+	pod := startPod(t, t.TempDir(), "1")
+	i := pod.mustAttach(testSpec(serveTarget(t)))
+	supervisor, obstacle := pod.cmd.Process.Pid, filepath.Join(pod.dir, failStartFile)
+	if err := os.WriteFile(obstacle, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustSignal(t, children(supervisor)[0], unix.SIGKILL)
+	pod.wait("a start has failed", func() bool { _, err := os.Stat(obstacle); return err != nil })
+	pod.wait("another agent answers, or the supervisor has ended", func() bool {
+		_, err := pod.client.Identify(t.Context())
+		return err == nil || len(children(supervisor)) == 0
+	})
+	if len(children(supervisor)) == 0 {
+		startPod(t, pod.dir, "2").mustDetach(i.Spec.Volume) // outside a container the process is left
+		t.Fatal("the supervisor has ended")
+	}
+	roundTrip(t, i.Device, 1)
+	pod.mustDetach(i.Spec.Volume)
+}

@@ -36,6 +36,8 @@ const (
 	pathEnv    = "CASK_TEST_PATH" // the agent's choice of a path; user space if empty
 	devEnv     = "CASK_TEST_DEV"  // the agent's /dev
 	podEnv     = "CASK_TEST_POD"  // the generation of the agent's pod, which is also its name
+
+	failStartFile = "fail-start" // in the run directory: the next start of an agent fails
 )
 
 // TestMain is also the processes under test, which are real: the arguments are which
@@ -56,7 +58,13 @@ func TestMain(m *testing.M) {
 func process(ctx context.Context, log *slog.Logger) error {
 	switch which := os.Args[1]; which {
 	case "supervisor":
-		return Supervise(ctx, func() *exec.Cmd { return self("agent", os.Args[2]) }, log)
+		return Supervise(ctx, func() *exec.Cmd {
+			cmd := self("agent", os.Args[2])
+			if os.Remove(filepath.Join(os.Args[2], failStartFile)) == nil {
+				cmd.Err = unix.EAGAIN
+			}
+			return cmd
+		}, log)
 	case "agent":
 		child := func(dir string) *exec.Cmd { return self("child", dir) }
 		path, dev := cmp.Or(os.Getenv(pathEnv), agent.ChooseUser), cmp.Or(os.Getenv(devEnv), "/dev")

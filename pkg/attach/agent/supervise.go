@@ -55,7 +55,8 @@ func Supervise(ctx context.Context, o SuperviseOptions) error {
 		case <-restart:
 			restart = nil
 			if err := s.start(); err != nil {
-				return err
+				o.Log.Error("cannot start the agent; attachments go on without it", "again", o.Backoff, "err", err)
+				restart = time.After(o.Backoff)
 			}
 		case <-done:
 			done, restart = nil, nil

@@ -119,3 +119,19 @@ func TestSlowProcessInOlderPod(t *testing.T) {
 	roundTrip(t, i.Device, 1)
 	current.mustDetach(i.Spec.Volume)
 }
+
+// The same holds for the agent that follows a crashed one in the same pod.
+func TestSlowProcessAfterAgentCrash(t *testing.T) {
+	pod := startPod(t, t.TempDir(), "1")
+	i := pod.mustAttach(testSpec(serveTarget(t)))
+	mustSignal(t, i.PID, unix.SIGSTOP)
+	awaitStop(i.PID)
+	mustSignal(t, children(pod.cmd.Process.Pid)[0], unix.SIGKILL)
+	pod.wait("another agent answers", func() bool { _, err := pod.client.Identify(t.Context()); return err == nil })
+	_ = unix.Kill(i.PID, unix.SIGCONT) // the next line tells if it is gone
+	if l, err := pod.client.List(t.Context()); err != nil || len(l) != 1 || l[0].PID != i.PID {
+		t.Fatalf("adopted %+v, %v", l, err)
+	}
+	roundTrip(t, i.Device, 1)
+	pod.mustDetach(i.Spec.Volume)
+}

@@ -15,8 +15,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/cask-storage/cask/internal/sys/waittest"
 	"github.com/cask-storage/cask/pkg/nvme/dhchap"
 )
 
@@ -329,4 +331,29 @@ func TestLostIsReplaced(t *testing.T) {
 	if l := a.List(t.Context()); !l[0].Link.Lost || l[0].Link.Connected || l[0].Link.Message == "" {
 		t.Fatalf("gone: %+v", l[0].Link)
 	}
+}
+
+// A process that stalls can drop a connection without an answer. That is not its end.
+func TestWatchOutlastsABrokenConnection(t *testing.T) {
+	a := mustNew(t, podOptions(t.TempDir(), &fakeKernel{}, 1))
+	served := &attachment{dir: t.TempDir(), gone: make(chan struct{}), rec: record{Spec: spec("v"), Path: PathUser, Pod: "p"}}
+	l, err := listen(filepath.Join(served.dir, "sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	var dropped atomic.Int32
+	go func() { // ends with l
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			dropped.Add(1)
+			c.Close()
+		}
+	}()
+	a.remember(served)
+	waittest.For(t, "the agent asks again, or gives up", func() bool { return dropped.Load() > 1 || a.get("v") == nil })
+	if a.drain() == 0 {
+		t.Error("the pod would end while its process runs")
+	}
+	l.Close()
+	waittest.For(t, "the end of the process is noticed", func() bool { return a.get("v") == nil })
 }

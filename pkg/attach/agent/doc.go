@@ -11,7 +11,7 @@
 //
 // Attachments survive the node plugin: it only asks. They survive the agent
 // too, for a child is a session of its own with a socket of its own, recorded
-// in the run directory: an agent that starts adopts the children that answer.
+// in the run directory: an agent that starts adopts the children that listen.
 // What it cannot adopt it cleans up by recorded state, and nothing else is
 // ever touched: a loop device only if the recorded file is behind it, a
 // process only if its start time is the recorded one, nothing at all from

@@ -77,7 +77,7 @@ func (a *Agent) takeOverOne(dir string) error {
 	return a.clean(dir, rec)
 }
 
-// alive asks whether t still serves.
+// alive asks whether t still serves. A process that is slow to answer does.
 func (a *Agent) alive(t *attachment) bool {
 	if t.rec.Path == PathKernel {
 		_, _, found := a.opt.Kernel.Lookup(t.rec.Spec)
@@ -88,10 +88,7 @@ func (a *Agent) alive(t *attachment) bool {
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, stateTimeout)
 	defer cancel()
-	err := t.child().call(ctx, "/v1/state", nil, nil)
-	// A process in another pod may only be slow, and this agent could not kill it.
-	slowElsewhere := ctx.Err() != nil && t.rec.Pod != a.opt.Identity.Pod
-	return err == nil || slowElsewhere
+	return !hasEnded(t.child().call(ctx, "/v1/state", nil, nil))
 }
 
 func parseStarted(raw []byte) error {

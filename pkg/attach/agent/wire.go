@@ -13,6 +13,8 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/cask-storage/cask/internal/sys/profiles"
 )
 
@@ -20,6 +22,7 @@ const (
 	maxBody           = 1 << 20
 	readHeaderTimeout = 5 * time.Second
 	shutdownTimeout   = 5 * time.Second
+	askAgain          = 100 * time.Millisecond
 )
 
 type failure struct {
@@ -60,6 +63,12 @@ func newCaller(socket string) caller {
 // ErrNoAgent means: no process listens on the socket.
 var ErrNoAgent = errors.New("no process answers on the socket")
 
+// hasEnded reports whether the error of a call proves that the process of the socket has ended.
+// A timeout or a broken connection does not.
+func hasEnded(err error) bool {
+	return errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, unix.ENOENT)
+}
+
 // call sends in, if not nil, and decodes the answer into out, if not nil.
 func (c caller) call(ctx context.Context, path string, in, out any) error {
 	method, body := http.MethodGet, io.Reader(http.NoBody)
@@ -96,8 +105,23 @@ func (c caller) call(ctx context.Context, path string, in, out any) error {
 	return nil
 }
 
-// wait returns when the answer to a GET ends, however that comes.
+// wait returns when the answer to a GET ends, however that comes. It asks again while the
+// process runs and no answer has begun.
 func (c caller) wait(ctx context.Context, path string) error {
+	for {
+		err := c.waitOnce(ctx, path)
+		if !errors.Is(err, ErrNoAgent) || hasEnded(err) {
+			return err
+		}
+		select {
+		case <-time.After(askAgain):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (c caller) waitOnce(ctx context.Context, path string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent"+path, http.NoBody)
 	if err != nil {
 		return fmt.Errorf("create the request: %w", err)

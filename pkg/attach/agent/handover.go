@@ -23,11 +23,11 @@ const (
 	claimFile    = "claim.lock"
 )
 
-const (
-	handoverPoll = 500 * time.Millisecond
-	// handoverTimeout bounds the wait for the operations of earlier agents. An attach takes a minute at most.
-	handoverTimeout = 2 * time.Minute
-)
+const handoverPoll = 500 * time.Millisecond
+
+// handoverTimeout bounds the wait for the operations of earlier agents. An attach takes a minute
+// at most. Tests shorten it.
+var handoverTimeout = 2 * time.Minute
 
 // Identity tells the agents of a node apart. That of v0.1.0 and v0.2.0 is zero.
 type Identity struct {

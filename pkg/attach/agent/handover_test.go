@@ -7,9 +7,11 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/cask-storage/cask/internal/sys/waittest"
 )
@@ -155,5 +157,36 @@ func TestOnlyANewerPodTakesOver(t *testing.T) {
 	mustNew(t, podOptions(dir, k, 1)) // as after an uninstall and a new installation
 	if !serving.isReplaced() {
 		t.Error("an agent that is ending was not replaced")
+	}
+}
+
+// An operation that hangs in the old agent must not leave the node without any agent.
+func TestTakeoverFromAnAgentWithAStuckVolume(t *testing.T) {
+	defer func(d time.Duration) { handoverTimeout = d }(handoverTimeout)
+	handoverTimeout = 200 * time.Millisecond
+	dir, k := t.TempDir(), &fakeKernel{have: map[string]bool{}}
+	old := mustNew(t, podOptions(dir, k, 0))
+	serveAsV020(t, old, func(string) {})
+	for _, volume := range []string{"stuck", "v"} {
+		if _, err := old.Attach(t.Context(), Request{Spec: spec(volume)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, volume := range []string{"stuck", "unfinished"} {
+		unlock, err := old.volumes.Lock(t.Context(), volume)
+		if err := errors.Join(err, os.MkdirAll(filepath.Join(dir, volume), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		defer unlock()
+	}
+	current := mustNew(t, podOptions(dir, k, 2))
+	if l := current.List(t.Context()); len(l) != 2 {
+		t.Errorf("adopted %+v", l)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "unfinished")); err != nil {
+		t.Errorf("cleaned up what the old agent still works on: %v", err)
+	}
+	if _, err := current.Attach(t.Context(), Request{Spec: spec("w")}); err != nil {
+		t.Error(err)
 	}
 }

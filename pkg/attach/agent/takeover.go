@@ -32,13 +32,32 @@ func (a *Agent) takeOver() error {
 		dir := filepath.Join(a.opt.RunDir, e.Name())
 		rec, _ := readRecord(dir) // an attachment that has just begun has none yet
 		if err := a.earlier.await(ctx, cmp.Or(rec.Spec.Volume, e.Name())); err != nil {
-			return err
-		}
-		if err := a.takeOverOne(dir); err != nil {
+			a.opt.Log.Warn("an older agent does not answer for this volume; going on without it", "dir", dir, "err", err)
+			a.adoptIfComplete(dir)
+		} else if err := a.takeOverOne(dir); err != nil {
 			a.opt.Log.Error("left behind as it is", "dir", dir, "err", err)
 		}
 	}
 	return nil
+}
+
+// adoptIfComplete cleans nothing up, because an earlier agent may still work in the directory.
+// What it leaves is for adoptLate.
+func (a *Agent) adoptIfComplete(dir string) {
+	if rec, err := readRecord(dir); err == nil && rec.BootID == a.boot && rec.Device != "" {
+		a.adopt(dir, rec)
+	}
+}
+
+// adopt reports whether the attachment still serves, and is now known to this agent.
+func (a *Agent) adopt(dir string, rec record) bool {
+	t := &attachment{rec: rec, dir: dir, gone: make(chan struct{})}
+	if !a.alive(t) {
+		return false
+	}
+	a.opt.Log.Info("adopted", "volume", rec.Spec.Volume, "device", rec.Device, "path", rec.Path, "pid", rec.PID)
+	a.remember(t)
+	return true
 }
 
 // adoptLate adopts what an earlier agent has attached for a request that reached it just before
@@ -64,10 +83,7 @@ func (a *Agent) takeOverOne(dir string) error {
 		a.opt.Log.Info("forgetting an attachment of an earlier boot", "volume", rec.Spec.Volume)
 		return os.RemoveAll(dir)
 	}
-	t := &attachment{rec: rec, dir: dir, gone: make(chan struct{})}
-	if a.alive(t) {
-		a.opt.Log.Info("adopted", "volume", rec.Spec.Volume, "device", rec.Device, "path", rec.Path, "pid", rec.PID)
-		a.remember(t)
+	if a.adopt(dir, rec) {
 		return nil
 	}
 	a.opt.Log.Warn("cleaning up behind an attachment that is not served any more", "volume", rec.Spec.Volume, "device", rec.Device, "pid", rec.PID)

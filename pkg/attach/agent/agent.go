@@ -40,6 +40,13 @@ type Kernel interface {
 	Lost(ctx context.Context, s Spec) bool
 }
 
+// KernelAdopter is a Kernel that can complete the setup of a connection that an earlier release,
+// or an agent that crashed, has made.
+type KernelAdopter interface {
+	// Adopt never ends the connection.
+	Adopt(s Spec) error
+}
+
 // ErrNoKernel means that the kernel's NVMe/TCP host cannot or should not attach a volume.
 var ErrNoKernel = errors.New("the kernel's NVMe/TCP host is not used")
 

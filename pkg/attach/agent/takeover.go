@@ -55,6 +55,11 @@ func (a *Agent) adopt(dir string, rec record) bool {
 	if !a.alive(t) {
 		return false
 	}
+	if k, ok := a.opt.Kernel.(KernelAdopter); ok && rec.Path == PathKernel {
+		if err := k.Adopt(rec.Spec); err != nil {
+			a.opt.Log.Error("the connection keeps its settings until the volume is detached", "volume", rec.Spec.Volume, "err", err)
+		}
+	}
 	a.opt.Log.Info("adopted", "volume", rec.Spec.Volume, "device", rec.Device, "path", rec.Path, "pid", rec.PID)
 	a.remember(t)
 	return true

@@ -39,7 +39,10 @@ type Host struct {
 	Resolve func(ctx context.Context, s agent.Spec) (nqn string, err error)
 }
 
-var _ agent.Kernel = Host{}
+var (
+	_ agent.Kernel        = Host{}
+	_ agent.KernelAdopter = Host{}
+)
 
 const (
 	maxQueues      = 4 // I/O queues: a volume's target has no use for more
@@ -121,6 +124,15 @@ func (h Host) awaitDevice(ctx context.Context, s agent.Spec) (string, error) {
 		return "", fmt.Errorf("%w: %s did not appear; a node that is a container needs the /dev of its machine", agent.ErrNoKernel, device)
 	}
 	return device, c.extendTimeouts()
+}
+
+// Adopt gives an existing connection the settings that Connect gives a new one.
+func (h Host) Adopt(s agent.Spec) error {
+	c, found := h.find(s)
+	if !found {
+		return nil
+	}
+	return errors.Join(c.hideKeys(), c.extendTimeouts())
 }
 
 // pollUntil reports whether done became true before ctx ended.

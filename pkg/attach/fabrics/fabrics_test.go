@@ -4,7 +4,9 @@ package fabrics
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -224,5 +226,31 @@ func TestClassify(t *testing.T) {
 		if err := classify(&os.PathError{Op: "write", Err: errno}); !errors.Is(err, want) {
 			t.Errorf("%v: %v", errno, err)
 		}
+	}
+}
+
+// v0.2.0 gave keys to the kernel, and left them readable. Its connections outlive an upgrade.
+func TestAdoptedConnectionIsSetUp(t *testing.T) {
+	h, runDir := fakeRoot(t), t.TempDir()
+	connected(t, h, spec().HostNQN, "nvme3n1", "live")
+	dir := filepath.Join(h.Sys, "class/nvme/nvme3")
+	put(t, filepath.Join(dir, "dhchap_secret"), "key")
+	put(t, filepath.Join(dir, "nvme3n1/queue/io_timeout"), "30000")
+	state, err := json.Marshal(map[string]any{"version": 1, "bootID": attribute("/proc/sys/kernel/random", "boot_id"),
+		"spec": spec(), "path": agent.PathKernel, "device": "/dev/nvme3n1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, filepath.Join(runDir, spec().Volume, "state.json"), string(state))
+	a, err := agent.New(t.Context(), agent.Options{RunDir: runDir, Kernel: h, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	if key, err := os.Stat(filepath.Join(dir, "dhchap_secret")); err != nil || key.Mode()&0o444 != 0 {
+		t.Errorf("the key can be read: %v", err)
+	}
+	if got := attribute(dir, "nvme3n1/queue/io_timeout"); got != ioTimeout {
+		t.Errorf("the I/O timeout is %s ms", got)
 	}
 }

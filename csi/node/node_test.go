@@ -6,8 +6,10 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/container-storage-interface/spec/lib/go/csi"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/cask-storage/cask/csi/identity"
@@ -59,5 +61,38 @@ func TestGiveUpLost(t *testing.T) {
 		if a.forced != c.want {
 			t.Errorf("%s: detached by force: %v", name, a.forced)
 		}
+	}
+}
+
+// unkillable is a mounted attachment whose process the agent cannot kill. It ends with the mount.
+type unkillable struct {
+	Attacher
+	Mounts
+	unmounted atomic.Bool
+}
+
+func (u *unkillable) Get(context.Context, string) (agent.Info, bool, error) {
+	return agent.Info{Spec: agent.Spec{HostNQN: "own"}}, !u.unmounted.Load(), nil
+}
+
+func (u *unkillable) Detach(context.Context, agent.DetachRequest) error {
+	if !u.unmounted.Load() {
+		return agent.ErrBusy
+	}
+	return nil
+}
+
+func (u *unkillable) Remove(string) error {
+	u.unmounted.Store(true)
+	return nil
+}
+
+// A fenced node can unmount a volume of an older attach pod whose agent has crashed.
+func TestUnstageWhenTheProcessOutlivesAForcedDetach(t *testing.T) {
+	u := &unkillable{}
+	owner := func(context.Context, string) (string, error) { return "other", nil }
+	s := New(Options{Attacher: u, Mounts: u, Owner: owner, Log: slog.New(slog.DiscardHandler)})
+	if _, err := s.NodeUnstageVolume(t.Context(), &csi.NodeUnstageVolumeRequest{VolumeId: "v", StagingTargetPath: "/staged"}); err != nil {
+		t.Error(err)
 	}
 }

@@ -5,6 +5,9 @@ package node
 import (
 	"context"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // lookInterval is how often an unmount that takes long is looked after.
@@ -71,5 +74,10 @@ func (s *Server) letGo(ctx context.Context, u unmounting) error {
 	if owner == info.Spec.HostNQN {
 		return nil
 	}
-	return s.giveUp(ctx, info, owner)
+	// A process that the agent cannot kill fails its I/O, and ends only after the unmount.
+	if err := s.giveUp(ctx, info, owner); status.Code(err) != codes.Aborted {
+		return err
+	}
+	s.opt.Log.Warn("the attachment has not ended yet; unmounting all the same", "volume", u.volume)
+	return nil
 }

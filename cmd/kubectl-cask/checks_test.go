@@ -71,6 +71,7 @@ func TestChecks(t *testing.T) {
 		{"Pod Security", s.testPodSecurity},
 		{"installed", s.testInstalled},
 		{"Cilium and OpenShift", s.testPlatforms},
+		{"retired attach pod", s.testRetiredPod},
 		{"uninstall", s.testUninstall},
 		{"manifest deleted once", s.testDeletedOnce},
 	} {
@@ -203,6 +204,22 @@ func (s *server) testPlatforms(t *testing.T) {
 	s.run(t, one).expect(t, 1, "!(Cilium)")
 }
 
+// addAttachPod creates a ready attach pod on the node good-1.
+func (s *server) addAttachPod(t *testing.T, name string, labels map[string]string) *corev1.Pod {
+	labels["app.kubernetes.io/component"] = "cask-attach"
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "cask-system", Name: name, Labels: labels},
+		Spec: corev1.PodSpec{NodeName: "good-1", Containers: []corev1.Container{{Name: "attach", Image: "csi:1"}}}}
+	must(t, s.Create(t.Context(), pod))
+	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}
+	must(t, s.Status().Update(t.Context(), pod))
+	return pod
+}
+
+func (s *server) testRetiredPod(t *testing.T) {
+	s.addAttachPod(t, "retired", map[string]string{"app.kubernetes.io/name": "cask-retired", "cask.storage/retired": "uid"})
+	s.run(t, "uninstall --check").expect(t, 0, "Warning (AttachPodLeft)", "Pod cask-system/retired: on good-1")
+}
+
 // addVolume creates a Volume that is bound to the claim of its name.
 func (s *server) addVolume(ctx context.Context, name string, attachment *v1alpha1.VolumeAttachment) error {
 	size := resource.MustParse("1Gi")
@@ -250,7 +267,7 @@ func (s *server) testDeletedOnce(t *testing.T) {
 	s.kubectl(t, "", "delete -n cask-system deployment/cask-operator validatingadmissionpolicybinding/cask-keeps-volumes")
 	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): Deleting the manifest", "do not delete it again")
 	s.kubectl(t, "", "annotate crd/volumes.cask.storage meta.helm.sh/release-name=cask")
-	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)")
+	s.run(t, "uninstall --check --system-namespace elsewhere").expect(t, 1, "!(Unprotected)", "Pod cask-system/retired")
 }
 
 func TestChecksOfALargeCluster(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/rules/findings"
 )
 
@@ -20,6 +21,8 @@ type State struct {
 
 	Volumes []Volume
 	Pools   []Pool
+	// RetiredPods are outdated attach pods. Each owns its DaemonSet, so no deletion of Cask's objects reaches them.
+	RetiredPods []findings.Object
 	// Names of objects.
 	Snapshots, Policies, StorageClasses, SnapshotClasses, CRDs, DrainGuards []string
 
@@ -57,6 +60,11 @@ func Check(s *State, found *findings.Set) {
 	}
 	for _, l := range listLeftovers(s) {
 		found.AddNames(l.problem, l.names)
+	}
+	if len(s.RetiredPods) > 0 {
+		found.Add(findings.Problem{Severity: findings.Warning, Check: "AttachPodLeft", Kind: "Pod",
+			What:   "These retired attach pods are privileged, and belong to no release or manifest. They would keep running as long as their namespace exists.",
+			Remedy: fmt.Sprintf("`kubectl delete pods --all-namespaces -l %s`, only when no Volume is left", attachments.LabelRetired)}, s.RetiredPods...)
 	}
 	if s.SnapshotController {
 		found.Add(findings.Problem{Severity: findings.Warning, Check: "SnapshotController",

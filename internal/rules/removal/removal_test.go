@@ -37,6 +37,7 @@ func TestRules(t *testing.T) {
 		{"pool", State{Pools: []Pool{{"p", "/pool", 3, true}}}, "Error PoolLeft; Warning DirectoryLeft", "/pool and the pool's disks, nodes: 3"},
 		{"snapshots", State{Snapshots: one, Policies: one, SnapshotClasses: one, SnapshotController: true},
 			"Error SnapshotLeft; Warning ObjectLeft; Warning ScheduleStops; Warning SnapshotController", ""},
+		{"retired pod", State{RetiredPods: []findings.Object{{Name: "x"}}}, "Warning AttachPodLeft", "-l cask.storage/retired"},
 		{"guards and classes", State{DrainGuards: one, StorageClasses: one}, "Warning DrainBlocked; Warning ObjectLeft", "delete storageclass"},
 	} {
 		var set findings.Set

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/rules/findings"
 	"github.com/cask-storage/cask/internal/rules/pv"
 	"github.com/cask-storage/cask/internal/rules/removal"
@@ -101,7 +102,16 @@ func (r *reader) gatherLeftovers(ctx context.Context, s *removal.State) {
 		s.Pools = append(s.Pools, removal.Pool{Name: p.Name, Directory: p.Spec.Directory, Nodes: len(p.Status.Nodes), Disks: p.Spec.Devices != nil})
 	})
 	s.Snapshots = r.listNames(ctx, all("snapshots", metadataOf(v1alpha1.GroupVersion.WithKind("Snapshot"))))
-	s.DrainGuards = r.listNames(ctx, all("poddisruptionbudgets", metadataOf(kindBudget), client.InNamespace(s.Namespace), client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleGuard}))
+	own := client.InNamespace(s.Namespace)
+	if s.Uninstalled { // nothing says where Cask was
+		own = metav1.NamespaceAll
+	}
+	s.DrainGuards = r.listNames(ctx, all("poddisruptionbudgets", metadataOf(kindBudget), own, client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleGuard}))
+	visit(ctx, r, all("pods", &corev1.PodList{}, own, client.HasLabels{attachments.LabelRetired}), func(p *corev1.Pod) {
+		if attachments.IsRetired(p) {
+			s.RetiredPods = append(s.RetiredPods, findings.Object{Name: p.Namespace + "/" + p.Name, Detail: "on " + p.Spec.NodeName})
+		}
+	})
 	visit(ctx, r, all("protectionpolicies", metadataOf(v1alpha1.GroupVersion.WithKind("ProtectionPolicy"))), func(o *metav1.PartialObjectMetadata) {
 		s.Policies = append(s.Policies, o.Namespace+"/"+o.Name)
 	})

@@ -218,6 +218,13 @@ func (s *server) addAttachPod(t *testing.T, name string, labels map[string]strin
 func (s *server) testRetiredPod(t *testing.T) {
 	s.addAttachPod(t, "retired", map[string]string{"app.kubernetes.io/name": "cask-retired", "cask.storage/retired": "uid"})
 	s.run(t, "uninstall --check").expect(t, 0, "Warning (AttachPodLeft)", "Pod cask-system/retired: on good-1")
+
+	const one, down = "preflight -l name=good-1", "because the pod cask-attach is not ready"
+	s.run(t, one).expect(t, 1, "Warning (AttachPodOutdated)", "!"+down)
+	current := s.addAttachPod(t, "current", map[string]string{"app.kubernetes.io/name": "cask"})
+	s.run(t, one).expect(t, 1, "!(AttachPodOutdated)", "!"+down)
+	must(t, s.Delete(t.Context(), current)) // no kubelet ends it
+	s.run(t, one).expect(t, 1, "!(AttachPodOutdated)", down+".\n  Node good-1: Terminating")
 }
 
 // addVolume creates a Volume that is bound to the claim of its name.

@@ -69,6 +69,10 @@ func (c nodeCheck) checkPods() {
 		c.report(problem(findings.Error, "NodePodDown", fmt.Sprintf("Volumes cannot be mounted, because the pod %s is not ready.", name),
 			fmt.Sprintf("`kubectl -n %s describe daemonsets,pods -l app.kubernetes.io/component=%s` shows why", c.state.Namespace, name)), why)
 	}
+	if why := c.node.NoSuccessor; why != "" {
+		c.report(problem(findings.Warning, "AttachPodOutdated", "The new pod cask-attach has not started, so a retired one attaches volumes, with its earlier image and settings.",
+			fmt.Sprintf("do not delete the retired pod; `kubectl -n %s describe daemonsets,pods -l app.kubernetes.io/component=cask-attach` shows why", c.state.Namespace)), why)
+	}
 }
 
 func explainFailure(cause Cause) findings.Problem {

@@ -113,6 +113,7 @@ var cases = []struct {
 	{"arm64", func(s subject) { s.node.Info.Architecture, s.LoopError = "arm64", "x" }, "Error Loop n0; Warning Architecture n0", ""},
 	{"not ready", func(s subject) { s.node.Ready, s.node.DownPods = false, map[string]string{"a": "b"} }, "NotChecked NodeNotReady n0", ""},
 	{"pod down", func(s subject) { s.node.DownPods = map[string]string{"cask-attach": "Pending"} }, "Error NodePodDown n0", "cask-attach"},
+	{"no successor", func(s subject) { s.node.NoSuccessor = "ImagePullBackOff" }, "Warning AttachPodOutdated n0", "ImagePullBackOff"},
 	{"pull", func(s subject) { s.fail(ImagePull) }, "Error ImagePull n0", "because"},
 	{"old image", func(s subject) { s.fail(Crashed) }, "NotChecked Probe n0", "v0.2.0"},
 	{"slow node", func(s subject) { s.fail(DidNotStart) }, "NotChecked Probe n0", "--node-timeout"},

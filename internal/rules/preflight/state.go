@@ -70,6 +70,8 @@ type Node struct {
 
 	// DownPods has the reason for each of Cask's DaemonSets that has no ready pod here.
 	DownPods map[string]string
+	// NoSuccessor says why no new attach pod has started, while a retired one attaches volumes.
+	NoSuccessor string
 
 	Facts   *Facts
 	Failure *Failure // why there are no Facts

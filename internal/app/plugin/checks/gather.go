@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/rules/preflight"
 	"github.com/cask-storage/cask/internal/rules/settings"
 )
@@ -161,23 +162,50 @@ func findFlag(pod corev1.PodSpec, flag string) (value string) {
 	return value
 }
 
+// nodePods are the pods of one of Cask's DaemonSets on one node.
+type nodePods struct {
+	up, retiredUp bool
+	started       bool   // the DaemonSet's pod has left the phase Pending
+	state         string // of that pod
+}
+
+func (n *nodePods) add(p *corev1.Pod) {
+	up := isUp(p, time.Now())
+	switch {
+	case attachments.IsRetired(p):
+		n.retiredUp = n.retiredUp || up
+	case p.Labels[labelName] != "cask":
+	case p.DeletionTimestamp != nil:
+		n.started, n.state = true, "Terminating"
+	default:
+		n.up, n.started = n.up || up, n.started || p.Status.Phase != corev1.PodPending
+		n.state = cmp.Or(findWaiting(p).Reason, string(p.Status.Phase))
+	}
+}
+
 // gatherNodePods notes the nodes on which a DaemonSet has no ready pod.
 func (g *gatherer) gatherNodePods(ctx context.Context, component string) {
-	ready, why := map[string]bool{}, map[string]string{}
-	pods := all("pods", &corev1.PodList{}, client.InNamespace(g.state.Namespace), client.MatchingLabels{labelName: "cask", labelComponent: component})
+	byNode := map[string]nodePods{}
+	pods := all("pods", &corev1.PodList{}, client.InNamespace(g.state.Namespace), client.MatchingLabels{labelComponent: component})
 	if visit(ctx, g.reader, pods, func(p *corev1.Pod) {
-		node := p.Spec.NodeName
-		ready[node] = ready[node] || isUp(p, time.Now())
-		why[node] = cmp.Or(findWaiting(p).Reason, string(p.Status.Phase))
+		here := byNode[p.Spec.NodeName]
+		here.add(p)
+		byNode[p.Spec.NodeName] = here
 	}) == unknown {
 		return
 	}
 	for i := range g.state.Nodes {
-		if n := &g.state.Nodes[i]; !ready[n.Name] {
+		n := &g.state.Nodes[i]
+		here := byNode[n.Name]
+		switch why := cmp.Or(here.state, "there is no pod"); {
+		case here.up:
+		case here.retiredUp && !here.started: // nothing has taken over from the retired pod
+			n.NoSuccessor = why
+		default:
 			if n.DownPods == nil {
 				n.DownPods = map[string]string{}
 			}
-			n.DownPods[component] = cmp.Or(why[n.Name], "there is no pod")
+			n.DownPods[component] = why
 		}
 	}
 }
@@ -185,8 +213,12 @@ func (g *gatherer) gatherNodePods(ctx context.Context, component string) {
 // readinessDelay covers the first readiness probe of cask-attach, which runs every 30 seconds.
 const readinessDelay = time.Minute
 
-// isUp reports whether a pod is ready, or has only just started.
+// isUp reports whether a pod is ready, or has only just started. A terminating attach pod stays
+// ready while it waits for its volumes, but refuses new ones.
 func isUp(p *corev1.Pod, now time.Time) bool {
+	if p.DeletionTimestamp != nil {
+		return false
+	}
 	ready := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})

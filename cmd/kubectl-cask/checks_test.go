@@ -245,7 +245,9 @@ func (s *server) addVolume(ctx context.Context, name string, attachment *v1alpha
 }
 
 func (s *server) testUninstall(t *testing.T) {
-	s.run(t, "uninstall --check").expect(t, 0, "StorageClass cask\n", "To uninstall, run: kubectl delete -f", "!CustomResourceDefinition")
+	s.run(t, "uninstall --check").expect(t, 0, "StorageClass cask\n", "To uninstall, run: kubectl delete -f", "!CustomResourceDefinition", "!cask-confine")
+	s.patch(t, &appsv1.DaemonSet{}, "cask-attach", `[{"op": "remove", "path": "/spec/template/spec/containers/0/env"}]`) // as in v0.2.0
+	s.run(t, "uninstall --check").expect(t, 0, "ValidatingAdmissionPolicy cask-confine-csi-controller, ")
 	must(t, s.addVolume(t.Context(), "busy", &v1alpha1.VolumeAttachment{Node: "good-1", ID: "a"}))
 	must(t, s.addVolume(t.Context(), "idle", nil))
 	s.kubectl(t, `{apiVersion: v1, kind: Pod, metadata: {name: db, namespace: cask-system},
@@ -274,7 +276,7 @@ func (s *server) testDeletedOnce(t *testing.T) {
 	s.kubectl(t, "", "delete -n cask-system deployment/cask-operator validatingadmissionpolicybinding/cask-keeps-volumes")
 	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): Deleting the manifest", "do not delete it again")
 	s.kubectl(t, "", "annotate crd/volumes.cask.storage meta.helm.sh/release-name=cask")
-	s.run(t, "uninstall --check --system-namespace elsewhere").expect(t, 1, "!(Unprotected)", "Pod cask-system/retired")
+	s.run(t, "uninstall --check --system-namespace elsewhere").expect(t, 1, "!(Unprotected)", "Pod cask-system/retired", "cask-confine-targets")
 }
 
 func TestChecksOfALargeCluster(t *testing.T) {

@@ -25,6 +25,8 @@ type State struct {
 	RetiredPods []findings.Object
 	// Names of objects.
 	Snapshots, Policies, StorageClasses, SnapshotClasses, CRDs, DrainGuards []string
+	// AdmissionPolicies are those that confine Cask's accounts, if an uninstall would not remove them.
+	AdmissionPolicies []string
 
 	Unread []findings.Object
 }
@@ -154,6 +156,8 @@ func listLeftovers(s *State) []leftover {
 			Remedy: "delete the volumes first; their guards go with them"}, s.DrainGuards},
 		{stay("StorageClass", "These StorageClasses can outlast Cask. New claims of them would stay Pending.", "`kubectl delete storageclass NAME`"), s.StorageClasses},
 		{stay("VolumeSnapshotClass", "These VolumeSnapshotClasses would stay.", "`kubectl delete volumesnapshotclass NAME`"), s.SnapshotClasses},
+		{stay("ValidatingAdmissionPolicy", "These admission policies would stay with their bindings, and a later `helm install` could fail on them.",
+			"`kubectl delete validatingadmissionpolicies,validatingadmissionpolicybindings -l app.kubernetes.io/component=cask-confine` after the uninstall"), s.AdmissionPolicies},
 	}
 	helmKeepsCRDs := s.HelmRelease != "" && !s.Unprotected
 	if helmKeepsCRDs || s.Uninstalled {

@@ -100,6 +100,7 @@ func listInstallRights(namespace string) []right {
 		{Verb: "create", Group: "storage.k8s.io", Resource: "storageclasses"},
 		{Verb: "create", Group: "scheduling.k8s.io", Resource: "priorityclasses"},
 		{Verb: "create", Group: "admissionregistration.k8s.io", Resource: "validatingadmissionpolicies"},
+		{Verb: "create", Group: "admissionregistration.k8s.io", Resource: "validatingadmissionpolicybindings"},
 		{Verb: "create", Group: "apps", Resource: "daemonsets", Namespace: namespace},
 		{Verb: "create", Group: "apps", Resource: "deployments", Namespace: namespace},
 	}

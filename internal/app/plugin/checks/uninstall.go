@@ -42,6 +42,7 @@ func Uninstall(ctx context.Context, cfg *rest.Config, namespace string) (*Report
 	}
 	r.gatherProtection(ctx, s)
 	r.gatherLeftovers(ctx, s)
+	s.AdmissionPolicies = r.listStrayPolicies(ctx, s)
 	s.Volumes = r.listVolumes(ctx)
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("read the cluster: %w", context.Cause(ctx))
@@ -129,6 +130,19 @@ func (r *reader) gatherLeftovers(ctx context.Context, s *removal.State) {
 	var controller appsv1.Deployment
 	r.get(ctx, "deployments", client.ObjectKey{Namespace: s.Namespace, Name: "snapshot-controller"}, &controller)
 	s.SnapshotController = controller.Labels[labelName] == "cask"
+}
+
+// listStrayPolicies returns the policies cask-confine-* if an uninstall would not remove them.
+// The manifests of v0.1.0 and v0.2.0 lack them, and kubectl apply removes nothing in a step back.
+func (r *reader) listStrayPolicies(ctx context.Context, s *removal.State) []string {
+	var attach appsv1.DaemonSet
+	byOldManifest := s.Installed && s.HelmRelease == "" &&
+		r.get(ctx, "daemonsets", client.ObjectKey{Namespace: s.Namespace, Name: attachments.DaemonSet}, &attach) == present &&
+		!attachments.CanTakeOver(&attach.Spec.Template.Spec)
+	if !byOldManifest && !s.Uninstalled {
+		return nil
+	}
+	return r.listNames(ctx, all("validatingadmissionpolicies", metadataOf(kindPolicy), client.MatchingLabels{labelComponent: "cask-confine"}))
 }
 
 // listVolumes returns all Volumes with their claims and pods.

@@ -6,10 +6,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,13 +48,45 @@ func TestChecksRefuseBadInput(t *testing.T) {
 	}
 }
 
+func writeKubeconfig(t *testing.T, address net.Addr) string {
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	must(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "http://%s"}}]}`, address), 0o600))
+	return kubeconfig
+}
+
 func TestChecksEndWhenTheServerIsSilent(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer l.Close()
-	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	must(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "http://%s"}}]}`, l.Addr()), 0o600))
-	runPlugin(t.Context(), kubeconfig, "preflight --timeout 100ms").expect(t, 1, l.Addr().String(), "raise --timeout")
+	runPlugin(t.Context(), writeKubeconfig(t, l.Addr()), "preflight --timeout 100ms").expect(t, 1, l.Addr().String(), "raise --timeout")
+}
+
+func TestChecksEndDuringDiscovery(t *testing.T) {
+	for _, command := range []string{"preflight", "uninstall --check"} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var waited atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/version" {
+				fmt.Fprint(w, `{"gitVersion": "v1.34.3"}`)
+				return
+			}
+			interrupt()
+			if waited.Load() {
+				return
+			}
+			select {
+			case <-r.Context().Done():
+			case <-time.After(20 * time.Second):
+				waited.Store(true)
+			}
+		}))
+		runPlugin(ctx, writeKubeconfig(t, server.Listener.Addr()), command).expect(t, 1, "read the cluster")
+		server.Close()
+		interrupt()
+		if waited.Load() {
+			t.Errorf("%s waited for the server after Ctrl-C", command)
+		}
+	}
 }
 
 // TestChecks follows one cluster from before the installation to its uninstall, so the order matters.

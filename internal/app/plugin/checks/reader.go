@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -19,6 +20,7 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/findings"
@@ -59,9 +61,35 @@ func connect(ctx context.Context, cfg *rest.Config) (*reader, error) {
 	if err := builder.AddToScheme(s); err != nil {
 		return nil, err
 	}
-	c, err := client.New(cfg, client.Options{Scheme: s})
+	mapper, err := newMapper(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(cfg, client.Options{Scheme: s, Mapper: mapper})
 	return &reader{client: c, version: version}, err
 }
+
+// newMapper returns a mapper whose requests end with the context. The client's own would ignore
+// Ctrl-C and --timeout for each kind that it looks up.
+func newMapper(ctx context.Context, cfg *rest.Config) (meta.RESTMapper, error) {
+	cfg = rest.CopyConfig(cfg)
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			both, cancel := context.WithCancel(r.Context())
+			context.AfterFunc(ctx, cancel)
+			return next.RoundTrip(r.WithContext(both))
+		})
+	})
+	c, err := rest.HTTPClientFor(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	return apiutil.NewDynamicRESTMapper(cfg, c)
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // readVersion does what the discovery client does, but ends with the context.
 func readVersion(ctx context.Context, c rest.Interface) (string, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/rest"
 
 	"github.com/cask-storage/cask/internal/app/plugin/checks"
@@ -80,6 +81,9 @@ func (c *cluster) reporting(cmd *cobra.Command, check func(context.Context, *res
 		}
 		if *within <= 0 {
 			return fmt.Errorf("--timeout is %s: use a duration such as 15m", *within)
+		}
+		if len(validation.IsDNS1123Label(c.system)) > 0 {
+			return fmt.Errorf("--system-namespace is %q: use the name of a namespace, such as cask-system", c.system)
 		}
 		cfg, err := c.loadConfig()
 		if err != nil {

@@ -31,18 +31,21 @@ import (
 
 func TestChecksRefuseBadInput(t *testing.T) {
 	for args, want := range map[string]string{
-		"uninstall":                         "kubectl delete storagepools --all",
-		"uninstall --check now":             "unknown command",
-		"uninstall --check -o yaml":         "use text or json",
-		"uninstall --check":                 "no cluster to ask",
-		"preflight --timeout 0s":            "--timeout is 0s",
-		"preflight --node-timeout -1s":      "--node-timeout is -1s",
-		"preflight --parallel 0":            "--parallel is 0",
-		"preflight --replicas -1":           "--replicas is -1",
-		"preflight --attach-path nbd":       "use auto, kernel or user-space",
-		"preflight --pool-directory pool":   "--pool-directory is",
-		"preflight --kubelet-dir /var/../x": "--kubelet-dir is",
-		"preflight -l a=(":                  "--selector is",
+		"uninstall":                                "kubectl delete storagepools --all",
+		"uninstall --check now":                    "unknown command",
+		"uninstall --check -o yaml":                "use text or json",
+		"uninstall --check":                        "no cluster to ask",
+		"preflight --timeout 0s":                   "--timeout is 0s",
+		"preflight --node-timeout -1s":             "--node-timeout is -1s",
+		"preflight --parallel 0":                   "--parallel is 0",
+		"preflight --replicas -1":                  "--replicas is -1",
+		"preflight --replicas 8":                   "from 1 to 7",
+		"preflight --system-namespace=":            "--system-namespace is",
+		"uninstall --check --system-namespace a/b": "--system-namespace is",
+		"preflight --attach-path nbd":              "use auto, kernel or user-space",
+		"preflight --pool-directory pool":          "--pool-directory is",
+		"preflight --kubelet-dir /var/../x":        "--kubelet-dir is",
+		"preflight -l a=(":                         "--selector is",
 	} {
 		runPlugin(t.Context(), filepath.Join(t.TempDir(), "none"), args).expect(t, 1, want)
 	}
@@ -95,6 +98,7 @@ func TestChecks(t *testing.T) {
 	for _, name := range strings.Fields("good-1 good-2 nofuse-1 nofuse-2 nopull old garbage full silent") {
 		must(t, s.addNode(t.Context(), name))
 	}
+	s.kubectl(t, "", "taint nodes old garbage full dedicated:NoSchedule")
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -121,7 +125,7 @@ func (s *server) run(t *testing.T, args string) result { return runPlugin(t.Cont
 
 func (s *server) testBefore(t *testing.T) {
 	s.run(t, "preflight").expect(t, 2, "No installation of Cask was found", "pass --image", "(SnapshotCRDs)", "!(Rights)", "!  OK ")
-	s.run(t, "preflight --replicas 10").expect(t, 1, "replicas: 10, nodes that can take one: 9")
+	s.run(t, "preflight --replicas 7").expect(t, 1, "replicas: 7, nodes that can take one: 6")
 	s.run(t, "preflight -l name=none").expect(t, 1, "matches no node")
 	s.run(t, "preflight --image csi:1 --image-pull-secret login -l name=good-1").expect(t, 0, "  OK           good-1\n", "No error was found.")
 	pod := s.lastProbe.Load()
@@ -176,7 +180,7 @@ func (s *server) testWithoutRights(t *testing.T) {
     roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: guest}, subjects: [{kind: User, name: guest}]}]}`, "create --validate=false -f -")
 	var r result
 	waittest.For(t, "the role", func() bool {
-		r = runPlugin(t.Context(), guest, "preflight --image csi:1 --replicas 10")
+		r = runPlugin(t.Context(), guest, "preflight --image csi:1 --replicas 7")
 		return !strings.Contains(r.text, "(Unread)")
 	})
 	r.expect(t, 1, "you may not delete namespaces, delete pods", "(TooFewNodes)", "create customresourcedefinitions")

@@ -3,6 +3,7 @@ package checks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/cask-storage/cask/internal/rules/findings"
 	"github.com/cask-storage/cask/internal/rules/preflight"
+	"github.com/cask-storage/cask/internal/rules/settings"
 )
 
 // Options are the flags of preflight.
@@ -40,11 +42,12 @@ func (o *Options) Validate() error {
 	if _, err := labels.Parse(o.Selector); err != nil {
 		return fmt.Errorf("--selector is %q: %w", o.Selector, err)
 	}
+	if _, _, err := settings.Parse(map[string]string{"replicas": fmt.Sprint(s.Replicas)}, nil); err != nil && s.Replicas != 0 {
+		return fmt.Errorf("--replicas is %d: %w", s.Replicas, errors.Unwrap(err))
+	}
 	switch {
 	case !slices.Contains([]string{"", preflight.PathAuto, preflight.PathKernel, preflight.PathUser}, s.AttachPath):
 		return fmt.Errorf("--attach-path is %q: use auto, kernel or user-space", s.AttachPath)
-	case s.Replicas < 0:
-		return fmt.Errorf("--replicas is %d: use 1 or more", s.Replicas)
 	case o.Parallel < 1:
 		return fmt.Errorf("--parallel is %d: use 1 or more", o.Parallel)
 	case o.NodeTimeout <= 0:

@@ -127,10 +127,11 @@ func (s *server) testBefore(t *testing.T) {
 	s.run(t, "preflight").expect(t, 2, "No installation of Cask was found", "pass --image", "(SnapshotCRDs)", "!(Rights)", "!  OK ")
 	s.run(t, "preflight --replicas 7").expect(t, 1, "replicas: 7, nodes that can take one: 6")
 	s.run(t, "preflight -l name=none").expect(t, 1, "matches no node")
-	s.run(t, "preflight --image csi:1 --image-pull-secret login -l name=good-1").expect(t, 0, "  OK           good-1\n", "No error was found.")
+	s.run(t, "preflight --image csi:1 --image-pull-secret login -l name=good-1").expect(t, 1, "error: --image-pull-secret", "kubectl create namespace cask-system")
+	s.run(t, "preflight --image csi:1 -l name=good-1").expect(t, 0, "  OK           good-1\n", "No error was found.")
 	pod := s.lastProbe.Load()
 	if c := pod.Spec.Containers[0]; !strings.HasPrefix(pod.Namespace, "cask-preflight-") || c.Image != "csi:1" ||
-		pod.Spec.ImagePullSecrets[0].Name != "login" || !slices.Contains(c.Args, "--pool-dir=/var/lib/cask/pool") {
+		!slices.Contains(c.Args, "--pool-dir=/var/lib/cask/pool") {
 		t.Errorf("the probe is %v", pod)
 	}
 	s.run(t, "uninstall --check").expect(t, 0, "No volume or pool is left.")
@@ -210,6 +211,10 @@ func (s *server) testInstalled(t *testing.T) {
 		"Deployment cask-csi-controller, cask-operator", "pod cask-attach is not ready.\n  Node good-1: there is no pod", "(NoStoragePool)", "!planned class")
 	if pod := s.lastProbe.Load(); pod.Namespace != "cask-system" || pod.Spec.Containers[0].Image != "localhost/cask-csi:dev" || pod.Spec.ServiceAccountName != "cask-attach" {
 		t.Errorf("the probe is %v", pod)
+	}
+	s.run(t, one+" --image-pull-secret login")
+	if secrets := s.lastProbe.Load().Spec.ImagePullSecrets; len(secrets) != 1 || secrets[0].Name != "login" {
+		t.Errorf("the probe has the Secrets %v", secrets)
 	}
 	const addArgument = `[{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": %q}]`
 	s.patch(t, &appsv1.DaemonSet{}, "cask-attach", fmt.Sprintf(addArgument, "--path=kernel"))

@@ -59,6 +59,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 	}
 	var ns corev1.Namespace
 	g.noNamespace = g.get(ctx, "namespaces", client.ObjectKey{Name: s.Namespace}, &ns) == absent
+	if g.noNamespace && len(g.options.PullSecrets) > 0 { // the temporary namespace would not have them
+		return fmt.Errorf("--image-pull-secret names a Secret in the namespace %[1]s, which does not exist; run `kubectl create namespace %[1]s`, and create the Secret there", s.Namespace)
+	}
 	s.PodSecurity = ns.Labels[labelPodSecurity]
 	pools := visit(ctx, g.reader, all("storagepools", &v1alpha1.StoragePoolList{}), func(p *v1alpha1.StoragePool) {
 		if p.DeletionTimestamp == nil { // otherwise it takes no replicas

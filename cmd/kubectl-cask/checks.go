@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -71,6 +72,22 @@ func uninstallCommand(cl *cluster) *cobra.Command {
 	})
 }
 
+// describeSelection warns that the commands in a report would reach another cluster than the one that was checked.
+func (c *cluster) describeSelection() string {
+	var flags []string
+	if c.kubeconfig != "" {
+		flags = append(flags, "--kubeconfig="+c.kubeconfig)
+	}
+	if c.context != "" {
+		flags = append(flags, "--context="+c.context)
+	}
+	if len(flags) == 0 {
+		return ""
+	}
+	selection := strings.Join(flags, " ")
+	return fmt.Sprintf("For commands to reach this cluster, add %s to kubectl, and %s to helm.", selection, strings.Replace(selection, "--context=", "--kube-context=", 1))
+}
+
 // reporting lets cmd run a check, print its report, and exit with the status of its result.
 func (c *cluster) reporting(cmd *cobra.Command, check func(context.Context, *rest.Config) (*checks.Report, error)) *cobra.Command {
 	output := cmd.Flags().StringP("output", "o", "text", "format of the report: text or json")
@@ -95,6 +112,7 @@ func (c *cluster) reporting(cmd *cobra.Command, check func(context.Context, *res
 		if err != nil {
 			return err
 		}
+		report.Note = c.describeSelection()
 		write := report.WriteText
 		if *output == "json" {
 			write = report.WriteJSON

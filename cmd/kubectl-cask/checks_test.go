@@ -134,7 +134,8 @@ func (s *server) testBefore(t *testing.T) {
 		!slices.Contains(c.Args, "--pool-dir=/var/lib/cask/pool") {
 		t.Errorf("the probe is %v", pod)
 	}
-	s.run(t, "uninstall --check").expect(t, 0, "No volume or pool is left.")
+	s.run(t, "uninstall --check").expect(t, 0, "No volume or pool is left.", "!--context=")
+	s.run(t, "uninstall --check --context envtest").expect(t, 0, "add --kubeconfig="+s.admin+" --context=envtest to kubectl")
 }
 
 func (s *server) testFailingNodes(t *testing.T) {

@@ -25,6 +25,7 @@ type Report struct {
 	Settings   *preflight.Settings `json:"settings,omitempty"`
 	Findings   []findings.Finding  `json:"findings"`
 	Nodes      []NodeResult        `json:"nodes,omitempty"`
+	Note       string              `json:"-"` // the last line of the text
 
 	heading, verdict string // of the text
 }
@@ -59,6 +60,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	writeNodes(&b, r.Nodes)
 	fmt.Fprintf(&b, "\n%s\n", r.verdict)
+	if r.Note != "" {
+		fmt.Fprintln(&b, r.Note)
+	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }

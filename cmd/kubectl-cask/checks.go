@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,6 +44,11 @@ func preflightCommand(cl *cluster) *cobra.Command {
 	c.PreRunE = func(*cobra.Command, []string) error { return o.Validate() }
 	return cl.reporting(c, func(ctx context.Context, cfg *rest.Config) (*checks.Report, error) {
 		o.Namespace, o.Progress = cl.system, c.ErrOrStderr()
+		if !signal.Ignored(syscall.SIGHUP) { // a closed terminal must not leave privileged pods; nohup ignores the signal
+			var stop context.CancelFunc
+			ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+			defer stop()
+		}
 		return checks.Preflight(ctx, cfg, o)
 	})
 }

@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -106,6 +108,7 @@ func TestChecks(t *testing.T) {
 		{"before the installation", s.testBefore},
 		{"nodes that fail", s.testFailingNodes},
 		{"interrupted", s.testInterrupted},
+		{"terminal closed", s.testHangUp},
 		{"without rights", s.testWithoutRights},
 		{"Pod Security", s.testPodSecurity},
 		{"installed", s.testInstalled},
@@ -169,6 +172,20 @@ func (s *server) testInterrupted(t *testing.T) {
 	waittest.For(t, "the probe", func() bool { return s.lastProbe.Load() != nil })
 	interrupt()
 	(<-done).expect(t, 2, "The command ended before these nodes were probed.\n  Node silent")
+}
+
+func (s *server) testHangUp(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	s.lastProbe.Store(nil)
+	done := make(chan result, 1)
+	go func() { done <- s.run(t, "preflight --image csi:1 -l name=silent") }() // ends with the signal
+	waittest.For(t, "the probe", func() bool { return s.lastProbe.Load() != nil })
+	self, err := os.FindProcess(os.Getpid())
+	must(t, err)
+	must(t, self.Signal(syscall.SIGHUP))
+	(<-done).expect(t, 2, "The command ended before these nodes were probed.")
 }
 
 func (s *server) testWithoutRights(t *testing.T) {

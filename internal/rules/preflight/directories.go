@@ -73,8 +73,27 @@ func (c nodeCheck) checkPools() {
 		for _, d := range c.node.Facts.Directories {
 			if d.Path == p.Spec.Directory {
 				c.checkDirectory(p.Spec, d)
+				if p.Name == "" { // the IO container of a pool that exists reports this itself
+					c.checkContent(d)
+				}
 			}
 		}
+	}
+}
+
+// checkContent reports what the IO container of a new pool would refuse.
+func (c nodeCheck) checkContent(d Directory) {
+	const remedy = "choose another directory, or empty this one if you do not need its content"
+	refused := problem(findings.Error, "PoolNotEmpty", fmt.Sprintf("A new pool refuses %s, because it is not empty.", d.Path), remedy)
+	switch {
+	case d.Contains != "":
+		c.report(refused, fmt.Sprintf("it contains %q", d.Contains))
+	case d.MarkedPool == "":
+	case d.MarkedNode != c.node.Name:
+		c.report(refused, fmt.Sprintf("it has a pool of the node %q", d.MarkedNode))
+	case d.MarkedPool != "default": // the name of the chart's pool, and of the example
+		c.report(problem(findings.Warning, "PoolNotEmpty", d.Path+" belongs to an earlier pool, so only a StoragePool of the same name can use it.",
+			"use that name, or "+remedy), d.MarkedPool)
 	}
 }
 

@@ -58,4 +58,10 @@ type Directory struct {
 	Free        int64  `json:"free,omitempty"`        // bytes
 	Hidden      bool   `json:"hidden,omitempty"`      // the kubelet has something else at this path
 	WithKubelet bool   `json:"withKubelet,omitempty"` // on the file system of the kubelet's directory
+
+	// If it is or was the directory of a pool: the names in its marker.
+	MarkedPool string `json:"markedPool,omitempty"`
+	MarkedNode string `json:"markedNode,omitempty"`
+	// Otherwise, the name of one thing in it. Empty if a new pool can use it.
+	Contains string `json:"contains,omitempty"`
 }

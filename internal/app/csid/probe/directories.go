@@ -113,6 +113,11 @@ func (d directories) describePool(path, kubeletDir string) preflight.Directory {
 	unit := uint64(cmp.Or(space.Frsize, space.Bsize))
 	dir := preflight.Directory{Path: path, FileSystem: d.findMount(existing).FSType, ReadOnly: space.Flags&unix.ST_RDONLY != 0,
 		Capacity: int64(space.Blocks * unit), Free: int64(space.Bavail * unit)}
+	if d.node.has(path) {
+		if err := d.node.readContent(existing, &dir); err != nil {
+			return preflight.Directory{Path: path, Error: describeError(err)}
+		}
+	}
 	if d.kubelet != "" {
 		dir.Hidden = !d.kubeletSees(path, existing, info)
 	}

@@ -43,6 +43,23 @@ func (c nodeCheck) checkKubelet() {
 	}
 }
 
+// forPool returns the check for one pool. Like the operator, it does not need a pool to work on a
+// tainted node without replicas, such as one of the control plane.
+func (c nodeCheck) forPool(p v1alpha1.StoragePool) nodeCheck {
+	if p.Name == "" {
+		c.unused = slices.ContainsFunc(c.node.Taints, keepsReplicasAway)
+		return c
+	}
+	tainted := slices.ContainsFunc(p.Status.Closed, func(n v1alpha1.ClosedNode) bool {
+		return n.Name == c.node.Name && n.Reason == v1alpha1.ClosedTainted
+	})
+	c.unused = tainted && !slices.ContainsFunc(p.Status.Nodes, func(n v1alpha1.PoolNode) bool {
+		uncounted := !n.Ready && n.PoolID != "" // it was in use, and cannot count its extents now
+		return n.Name == c.node.Name && (n.Extents > 0 || uncounted)
+	})
+	return c
+}
+
 // checkPoolReports repeats what the IO containers of this node say. It needs no probe.
 func (c nodeCheck) checkPoolReports() {
 	for _, p := range c.state.PoolsOn(c.node) {
@@ -52,9 +69,9 @@ func (c nodeCheck) checkPoolReports() {
 		switch {
 		case p.Name == "":
 		case i < 0:
-			c.report(notReady, "its IO container has not reported")
+			c.forPool(p).report(notReady, "its IO container has not reported")
 		case !p.Status.Nodes[i].Ready:
-			c.report(notReady, p.Status.Nodes[i].Reason+": "+p.Status.Nodes[i].Message)
+			c.forPool(p).report(notReady, p.Status.Nodes[i].Reason+": "+p.Status.Nodes[i].Message)
 		}
 	}
 }
@@ -70,14 +87,19 @@ func (c nodeCheck) checkPools() {
 			"if the kubelet runs in a container, mount these directories into it"), "")
 	}
 	for _, p := range pools {
-		for _, d := range c.node.Facts.Directories {
-			if d.Path == p.Spec.Directory {
-				c.checkDirectory(p.Spec, d)
-				if p.Name == "" { // the IO container of a pool that exists reports this itself
-					c.checkContent(d)
-				}
-			}
-		}
+		c.forPool(p).checkPool(p)
+	}
+}
+
+func (c nodeCheck) checkPool(p v1alpha1.StoragePool) {
+	all := c.node.Facts.Directories
+	i := slices.IndexFunc(all, func(d Directory) bool { return d.Path == p.Spec.Directory })
+	if i < 0 {
+		return
+	}
+	c.checkDirectory(p.Spec, all[i])
+	if p.Name == "" { // the IO container of a pool that exists reports this itself
+		c.checkContent(all[i])
 	}
 }
 

@@ -13,10 +13,15 @@ type nodeCheck struct {
 	node  *Node
 	needs needs
 	found *findings.Set
+	// unused says that the findings are about a pool that has and gets no replicas on this node.
+	unused bool
 }
 
 // report records a problem of this node. detail is what differs from node to node.
 func (c nodeCheck) report(p findings.Problem, detail string) {
+	if c.unused && p.Severity == findings.Error {
+		p.Severity, p.What = findings.Warning, p.What+" This matters only if volumes will tolerate the taints of these nodes."
+	}
 	c.found.Add(problemOf(KindNode, p), findings.Object{Name: c.node.Name, Detail: detail})
 }
 

@@ -62,6 +62,12 @@ func (s subject) useKernel() {
 
 func (s subject) fail(c Cause) { s.node.Facts, s.node.Failure = nil, &Failure{c, "because"} }
 
+// closeNode taints the first node, and sets its report. The other two nodes suffice for the class.
+func (s subject) closeNode(report v1alpha1.PoolNode) {
+	s.pool.Status.Closed = []v1alpha1.ClosedNode{{Name: "n0", Reason: v1alpha1.ClosedTainted}}
+	s.pool.Status.Nodes[0], s.params["replicas"] = report, "2"
+}
+
 func taint(key string) []corev1.Taint {
 	return []corev1.Taint{{Key: key, Effect: corev1.TaintEffectNoSchedule}}
 }
@@ -158,6 +164,17 @@ var cases = []struct {
 	}, "", ""},
 	{"pool not ready", func(s subject) { s.pool.Status.Nodes[0] = v1alpha1.PoolNode{Name: "n0", Reason: "NoDisks"} }, "Error PoolNotReady n0", "NoDisks"},
 	{"pool silent", func(s subject) { s.pool.Status.Nodes[0].Name = "gone" }, "Error PoolNotReady n0", "not reported"},
+	{"control plane without a disk", func(s subject) { s.closeNode(v1alpha1.PoolNode{Name: "n0", Reason: "NoDisks"}); s.dir.ReadOnly = true },
+		"Warning PoolDirectory n0; Warning PoolNotReady n0", "taints"},
+	{"control plane before", func(s subject) {
+		s.uninstall()
+		s.Settings.Replicas, s.node.Taints, s.dir.ReadOnly = 2, taint("node-role.kubernetes.io/control-plane"), true
+	}, "Warning PoolDirectory n0", "taints"},
+	{"tainted with replicas", func(s subject) {
+		s.closeNode(v1alpha1.PoolNode{Name: "n0", Ready: true, PoolID: "id", Extents: 1})
+		s.dir.Free = 0
+	}, "Error PoolSpace n0", ""},
+	{"tainted, perhaps with replicas", func(s subject) { s.closeNode(v1alpha1.PoolNode{Name: "n0", PoolID: "id"}) }, "Error PoolNotReady n0", ""},
 	{"a file", func(s subject) { *s.dir = Directory{Path: "/pool", Error: "not a directory"} }, "Error PoolDirectory n0", "not a directory"},
 	{"read-only", func(s subject) { s.dir.ReadOnly = true }, "Error PoolDirectory n0", "read-only"},
 	{"Talos", func(s subject) { s.uninstall(); s.dir.Hidden = true }, "Error PoolHidden n0", "/var/mnt"},

@@ -151,7 +151,7 @@ func Check(s *State, found *findings.Set) {
 	needed := needsOf(classes)
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; !n.Skipped {
-			nodeCheck{s, n, needed, found}.run()
+			nodeCheck{state: s, node: n, needs: needed, found: found}.run()
 		}
 	}
 }

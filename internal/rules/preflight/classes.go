@@ -25,12 +25,16 @@ func parseClasses(s *State, found *findings.Set) []class {
 	var all []class
 	for _, c := range s.Classes {
 		spec, fileSystem, err := settings.Parse(c.Parameters, nil)
+		fileSystem = cmp.Or(c.Parameters["csi.storage.k8s.io/fstype"], fileSystem, "ext4")
+		if err == nil && fileSystem != "ext4" && fileSystem != "xfs" {
+			err = fmt.Errorf("the file system is %q: use ext4 or xfs", fileSystem)
+		}
 		if err != nil {
 			found.Add(problemOf("StorageClass", problem(findings.Error, "StorageClass", "Claims of these StorageClasses stay Pending, because a parameter is wrong.",
 				"delete the class, and create it again with correct parameters")), findings.Object{Name: c.Name, Detail: err.Error()})
 			continue
 		}
-		all = append(all, class{c.Name, spec, cmp.Or(c.Parameters["csi.storage.k8s.io/fstype"], fileSystem, "ext4")})
+		all = append(all, class{c.Name, spec, fileSystem})
 	}
 	if s.Settings.Replicas > 0 {
 		planned := class{"(planned)", settings.Defaults(), "ext4"}

@@ -103,6 +103,8 @@ var cases = []struct {
 	{"pools unread", func(s subject) { s.Pools, s.params["replicas"] = nil, "5" }, "", ""},
 
 	{"wrong class", func(s subject) { s.params["replicaz"] = "3" }, "Error StorageClass cask", "replicaz"},
+	{"btrfs", func(s subject) { s.params["csi.storage.k8s.io/fstype"] = "btrfs" }, "Error StorageClass cask", "use ext4 or xfs"},
+	{"XFS", func(s subject) { s.params["fsType"] = "XFS" }, "Error StorageClass cask", `"XFS"`},
 	{"four replicas", func(s subject) { s.params["replicas"] = "4" }, "Error TooFewNodes cask", "replicas: 4, nodes that can take one: 3"},
 	{"other pool", func(s subject) { s.params["pool"] = "fast" }, "Error TooFewNodes cask", "take one: 0"},
 	{"pool selector", func(s subject) { s.params["poolSelector"] = "tier=fast" }, "Error TooFewNodes cask", "take one: 0"},

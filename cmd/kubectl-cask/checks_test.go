@@ -129,6 +129,7 @@ func (s *server) run(t *testing.T, args string) result { return runPlugin(t.Cont
 func (s *server) testBefore(t *testing.T) {
 	s.run(t, "preflight").expect(t, 2, "No installation of Cask was found", "pass --image", "(SnapshotCRDs)", "!(Rights)", "!  OK ")
 	s.run(t, "preflight --replicas 7").expect(t, 1, "replicas: 7, nodes that can take one: 6")
+	s.run(t, "preflight --image csi:1 -l name=good-1 --pool-directory /a$$b/$(POD_UID) -o json").expect(t, 0, `"path": "/a$$b/$(POD_UID)"`)
 	s.run(t, "preflight -l name=none").expect(t, 1, "matches no node")
 	s.run(t, "preflight --image csi:1 --image-pull-secret login -l name=good-1").expect(t, 1, "error: --image-pull-secret", "kubectl create namespace cask-system")
 	s.run(t, "preflight --image csi:1 -l name=good-1").expect(t, 0, "  OK           good-1\n", "No error was found.")

@@ -131,6 +131,12 @@ func (s *server) playKubelets(t *testing.T) {
 func (s *server) playPod(ctx context.Context, pod *corev1.Pod) {
 	facts := preflight.Facts{Time: time.Now(), Kernel: "6.12.0", FabricsError: "no such file or directory", Ext4: preflight.Yes, XFS: preflight.Yes,
 		Kubelet: preflight.Kubelet{Process: "kubelet", Dir: "/var/lib/kubelet", Shared: true}}
+	for _, arg := range pod.Spec.Containers[0].Args {
+		// A kubelet expands variables in arguments.
+		if dir, found := strings.CutPrefix(strings.NewReplacer("$$", "$", "$(POD_UID)", "uid").Replace(arg), "--pool-dir="); found {
+			facts.Directories = append(facts.Directories, preflight.Directory{Path: dir, FileSystem: "ext4", Capacity: 1 << 40, Free: 1 << 40})
+		}
+	}
 	var state corev1.ContainerState
 	switch kind, _, _ := strings.Cut(pod.Spec.NodeName, "-"); kind {
 	case "silent":

@@ -95,6 +95,7 @@ func (c nodeCheck) checkPool(p v1alpha1.StoragePool) {
 	all := c.node.Facts.Directories
 	i := slices.IndexFunc(all, func(d Directory) bool { return d.Path == p.Spec.Directory })
 	if i < 0 {
+		c.report(problem(findings.NotChecked, "PoolDirectory", fmt.Sprintf("The probe has not described %q.", p.Spec.Directory), "check that path on the node yourself"), "")
 		return
 	}
 	c.checkDirectory(p.Spec, all[i])

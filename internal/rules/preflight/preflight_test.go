@@ -178,6 +178,7 @@ var cases = []struct {
 	}, "Error PoolSpace n0", ""},
 	{"tainted, perhaps with replicas", func(s subject) { s.closeNode(v1alpha1.PoolNode{Name: "n0", PoolID: "id"}) }, "Error PoolNotReady n0", ""},
 	{"a file", func(s subject) { *s.dir = Directory{Path: "/pool", Error: "not a directory"} }, "Error PoolDirectory n0", "not a directory"},
+	{"facts of another path", func(s subject) { s.dir.Path = "/other" }, "NotChecked PoolDirectory n0", "/pool"},
 	{"read-only", func(s subject) { s.dir.ReadOnly = true }, "Error PoolDirectory n0", "read-only"},
 	{"Talos", func(s subject) { s.uninstall(); s.dir.Hidden = true }, "Error PoolHidden n0", "/var/mnt"},
 	{"planned twice", func(s subject) { s.Settings.PoolDirectory, s.dir.Hidden = "/pool", true }, "Error PoolHidden n0", ""},

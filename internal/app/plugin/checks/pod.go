@@ -21,7 +21,7 @@ const probeName = "cask-preflight"
 func buildPod(o Options, s *preflight.State, attach corev1.PodSpec) *corev1.Pod {
 	container := corev1.Container{
 		Name: "probe", Image: o.Image, ImagePullPolicy: corev1.PullIfNotPresent,
-		Args: []string{"probe", "--pod-uid=$(POD_UID)", "--kubelet-dir=" + s.Settings.KubeletDir, "--termination-log=" + corev1.TerminationMessagePathDefault},
+		Args: []string{"probe", "--pod-uid=$(POD_UID)", "--kubelet-dir=" + escapeArgument(s.Settings.KubeletDir), "--termination-log=" + corev1.TerminationMessagePathDefault},
 		Env:  []corev1.EnvVar{{Name: "POD_UID", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.uid"}}}},
 		// The facts come back in the pod's status. Logs would need a connection from the API server to the kubelet.
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
@@ -55,6 +55,9 @@ func buildPod(o Options, s *preflight.State, attach corev1.PodSpec) *corev1.Pod 
 		},
 	}
 }
+
+// escapeArgument keeps the kubelet from expanding variables in an argument.
+func escapeArgument(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 
 // findWaiting returns why a container of a pod waits, or the zero value.
 func findWaiting(p *corev1.Pod) corev1.ContainerStateWaiting {

@@ -102,7 +102,7 @@ func (p *prober) buildPodFor(n *preflight.Node, number int) *corev1.Pod {
 	pod := p.template.DeepCopy()
 	pod.Name, pod.Spec.NodeName = fmt.Sprintf("%s-%d", p.name, number), n.Name
 	for _, pool := range p.state.PoolsOn(n) {
-		pod.Spec.Containers[0].Args = append(pod.Spec.Containers[0].Args, "--pool-dir="+pool.Spec.Directory)
+		pod.Spec.Containers[0].Args = append(pod.Spec.Containers[0].Args, "--pool-dir="+escapeArgument(pool.Spec.Directory))
 	}
 	return pod
 }

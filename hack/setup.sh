@@ -99,27 +99,33 @@ list_all() {
 # announce lists what is missing, unless a calling script has done so.
 announce() { [ -n "${CASK_ANNOUNCED:-}" ] || [ -z "${MISSING[*]}$DOWNLOADS" ] || list_all; }
 
-# enable_contrib adds contrib to the Components of the Debian sources that
-# exist; both notations of apt are known.
+# enable_contrib adds contrib to the sources whose archive is Debian's, in both notations of apt.
+# apt knows the origin of a source only after an update.
 enable_contrib() {
-  local file
-  for file in /etc/apt/sources.list.d/*.sources; do
-    [ -e "$file" ] && grep -qi '^Signed-By:.*debian-archive' "$file" &&
-      sed -i '/^Components:/{/contrib/!s/$/ contrib/}' "$file"
-  done
-  for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do
-    [ -e "$file" ] && sed -i -E '/^deb .*debian.* main/{/contrib/!s/ main/ main contrib/}' "$file"
-  done
-  return 0
+  local entry
+  apt-get indextargets --format "\$(SOURCESENTRY)" 'Origin: Debian' 'Identifier: Packages' 'Component: main' | sort -u |
+    while read -r entry; do
+      case ${entry%:*} in
+      *.sources) sed -i '/^Components:/{/contrib/!s/$/ contrib/}' "${entry%:*}" ;;
+      *) sed -i "${entry##*:}"'{/\scontrib\b/!s/\smain\b/& contrib/}' "${entry%:*}" ;;
+      esac
+    done
 }
+
+# update_packages LOG
+update_packages() { apt-get update -q >"$1" 2>&1 || die "apt-get update failed; read $1"; }
 
 install_packages() {
   local log=${TMPDIR:-/tmp}/cask-setup.log conflicts
   require_root "installing packages"
   export DEBIAN_FRONTEND=noninteractive
-  ! needs_contrib || enable_contrib
   step "installing: $*"
-  apt-get update -q >"$log" 2>&1 || die "apt-get update failed; read $log"
+  update_packages "$log"
+  if needs_contrib; then
+    enable_contrib
+    update_packages "$log"
+    ! needs_contrib || die "apt has no zfsutils-linux: add Debian's component contrib to its sources, or read $log"
+  fi
   apt-get install -y -q --no-install-recommends --no-remove "$@" >>"$log" 2>&1 && return
   conflicts=$(apt-get install --simulate --no-install-recommends "$@" 2>/dev/null | awk '$1 == "Remv" { print $2 }' | xargs) || true
   [ -z "$conflicts" ] || die "nothing was installed, because that would remove: $conflicts. Remove that yourself, or use another machine"

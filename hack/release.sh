@@ -145,7 +145,7 @@ main() {
   trap 'rm -rf "$WORK"' EXIT
   go build -o "$WORK/release" ./hack/release
   "$WORK/release" check "$VERSION" "$PREFIX"
-  hack/setup.sh --release
+  env ARCHS="${ARCHS[*]}" hack/setup.sh --release
   SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
   export SOURCE_DATE_EPOCH
   mkdir -p "$OUT"/{images,krew,sbom} "$WORK/oci"

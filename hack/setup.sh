@@ -3,7 +3,7 @@
 # Idempotent, and done in a moment when nothing is missing. It never removes a package.
 #   --local     only what a volume on local processes needs; works without apt
 #   --vm        with what the VM and the test tools in it need, too
-#   --release   with what a release needs, too
+#   --release   with what a release for ARCHS (amd64 arm64) needs, too
 #   --list      install nothing: list what would be installed, and where
 #   --announce  like --list, but silent when nothing is missing
 #   --check     install nothing: fail if a package is missing
@@ -29,7 +29,7 @@ ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
 PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}")
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
 VM=(qemu-system-x86 openssh-client busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
-RELEASE=(gcc-aarch64-linux-gnu)
+declare -A CROSS_COMPILER=([amd64]=gcc-x86-64-linux-gnu [arm64]=gcc-aarch64-linux-gnu)
 # The tests in a VM need Debian 12, and build with its installed ZFS.
 HOST_ZFS=(libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev)
 
@@ -39,6 +39,14 @@ runtime containerd and runc, for the lab cluster
 kube Kubernetes and etcd, from conda-forge or compiled
 sidecars the CSI sidecars, compiled
 images container images of Cask and PostgreSQL'
+
+add_cross_compilers() {
+  local arch
+  for arch in ${ARCHS:-amd64 arm64}; do
+    [ -n "${CROSS_COMPILER[$arch]:-}" ] || die "ARCHS has $arch; the architectures are amd64 and arm64"
+    [ "$arch" = "$(host_arch)" ] || PACKAGES+=("${CROSS_COMPILER[$arch]}")
+  done
+}
 
 missing_packages() {
   local program
@@ -195,7 +203,7 @@ main() {
     case $option in
     --local) SCOPE=local ;;
     --vm) PACKAGES+=("${VM[@]}" "${HOST_ZFS[@]}") ;;
-    --release) PACKAGES+=("${RELEASE[@]}") ;;
+    --release) add_cross_compilers ;;
     --list) action=list_all ;;
     --announce) action=announce ;;
     --check) action=check_packages ;;

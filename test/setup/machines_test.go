@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -74,5 +75,19 @@ func TestAddsContribOnlyToDebian(t *testing.T) {
 	}
 	if _, out := runOnBareMachine(t, map[string]string{"sources.list": vendor}, nil); !strings.Contains(out, "apt has no zfsutils-linux") {
 		t.Errorf("without Debian's archive:\n%s", out)
+	}
+}
+
+func TestListsOnlyTheNeededCrossCompiler(t *testing.T) {
+	for _, c := range []struct{ machine, archs, want string }{
+		{"x86_64", "", "gcc-aarch64-linux-gnu"},
+		{"x86_64", "amd64", ""},
+		{"aarch64", "", "gcc-x86-64-linux-gnu"},
+		{"aarch64", "arm64", ""},
+	} {
+		_, out := runOnBareMachine(t, map[string]string{"bin/uname": "#!/bin/sh\necho " + c.machine}, []string{"ARCHS=" + c.archs}, "--release", "--list")
+		if got := regexp.MustCompile(`gcc-\S+`).FindAllString(out, -1); strings.Join(got, " ") != c.want || !strings.Contains(out, "buildah") {
+			t.Errorf("%v:\n%s", c, out)
+		}
 	}
 }

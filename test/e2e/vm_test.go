@@ -32,6 +32,8 @@ func theVM(t *testing.T) vm {
 		}
 		lab(t, "revive")
 	})
+	// An idle IO container would take much of the emulated CPU.
+	mergePatch(t, thePool("default"), fmt.Sprintf(`{"spec": {"nodeSelector": {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [%q]}]}}}`, v))
 	v.awaitNoVolume(t)
 	return v
 }

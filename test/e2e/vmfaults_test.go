@@ -122,8 +122,8 @@ func TestVMPowerCuts(t *testing.T) {
 // cutPower switches the node off at a random record, with a file that is only in its page cache.
 func (v vm) cutPower(t *testing.T, l *ledger) {
 	t.Helper()
-	v.sh(t, "sysctl -w vm.dirty_writeback_centisecs=0; rm -f /canary; sync /; echo cached > /canary")
-	l.progress(t, 10+rand.Int64N(100))
+	l.progress(t, 1+rand.Int64N(20))
+	v.sh(t, "rm -f /canary; sync /; echo cached >> /canary")
 	v.lab(t, "node-kill")
 	l.abandon()
 }

@@ -11,6 +11,8 @@ set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
 GO_MINIMUM=1.26
+SBIN=/usr/sbin:/sbin # Debian gives only root these directories
+SUDO="sudo -E env PATH=\"\$PATH:$SBIN\" make …"
 
 # What make demo-local runs, with Debian's package of each program. Go uses a gcc that it finds
 # in other projects too, and fails there without the C library's headers.
@@ -51,7 +53,7 @@ add_cross_compilers() {
 missing_packages() {
   local program
   if [ "$SCOPE" = local ]; then
-    for program in $(missing_programs "${!LOCAL[@]}"); do echo "${LOCAL[$program]}"; done | xargs -rn 1 | sort -u
+    for program in $(PATH=$PATH:$SBIN missing_programs "${!LOCAL[@]}"); do echo "${LOCAL[$program]}"; done | xargs -rn 1 | sort -u
     return
   fi
   comm -23 <(printf '%s\n' "${PACKAGES[@]}" | sort -u) \
@@ -144,6 +146,7 @@ install_packages() {
 version_at_least() { [ "$(printf '%s\n' "$1" "$2" | sort -V | head -1)" = "$2" ]; }
 
 check_go() {
+  has go || [ -z "${SUDO_USER:-}" ] || die "no go in PATH, which sudo replaces. If you have Go $GO_MINIMUM or newer, run: $SUDO"
   has go || die "no go in PATH; Cask needs Go $GO_MINIMUM or newer: see https://go.dev/dl, then add its bin folder to PATH"
   local have
   have=$(cd / && GOTOOLCHAIN=local go env GOVERSION)
@@ -159,6 +162,9 @@ check_distribution() {
     die "the lab cluster and make test need Debian 12 or 13, with apt. On this machine, run make demo-local and make check"
   fi
 }
+
+# check_path: the demo formats a volume.
+check_path() { [ "$SCOPE" != local ] || has mkfs.ext4 || die "mkfs.ext4 is not in PATH. Add $SBIN to it, as in: $SUDO"; }
 
 check_kernel() {
   local file
@@ -181,6 +187,7 @@ install_all() {
   local name
   announce
   [ ${#MISSING[@]} = 0 ] || install_packages "${MISSING[@]}"
+  check_path
   check_kernel
   "$ROOT/hack/sysroot.sh" >/dev/null
   if [ "$SCOPE" != local ]; then
@@ -193,6 +200,7 @@ install_all() {
 
 check_packages() {
   [ ${#MISSING[@]} = 0 ] || die "missing packages: ${MISSING[*]}; install them with hack/setup.sh"
+  check_path
   check_kernel
 }
 

@@ -91,3 +91,36 @@ func TestListsOnlyTheNeededCrossCompiler(t *testing.T) {
 		}
 	}
 }
+
+// On Debian, the PATH of a user has no sbin, and that of sudo has no Go.
+func TestPathOfAUser(t *testing.T) {
+	if _, err := os.Stat("/usr/sbin/mkfs.ext4"); err != nil {
+		t.Skip("needs Debian")
+	}
+	goProgram, err := exec.LookPath("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	user := []string{"PATH=" + filepath.Dir(goProgram) + ":/usr/bin:/bin"}
+	if _, out := runOnBareMachine(t, nil, user, "--local", "--list"); !strings.Contains(out, "On this system: nothing.") {
+		t.Errorf("the list has what is installed:\n%s", out)
+	}
+	if _, out := runOnBareMachine(t, nil, user, "--local", "--check"); !strings.Contains(out, "mkfs.ext4 is not in PATH") {
+		t.Errorf("root without sbin:\n%s", out)
+	}
+	if _, out := runOnBareMachine(t, nil, []string{pathWithoutApt(t, "go") + ":" + linkApt(t), "SUDO_USER=user"}, "--list"); !strings.Contains(out, `sudo -E env PATH=`) {
+		t.Errorf("sudo without Go:\n%s", out)
+	}
+}
+
+// linkApt returns a directory with only the programs by which setup.sh recognizes apt.
+func linkApt(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, name := range []string{"apt-get", "dpkg-deb"} {
+		if err := os.Symlink("/usr/bin/"+name, filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}

@@ -166,6 +166,11 @@ vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, 
 	@hack/setup.sh --vm
 	go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/zvol
 
+.PHONY: vm-power
+vm-power: ## a VM with a whole volume loses power under writes (POWER_CUTS=4): a minute for each cut
+	@hack/setup.sh --vm
+	go test -tags conformance -count 1 -timeout 0 -v ./test/conformance/power -cuts $(or $(POWER_CUTS),4)
+
 .PHONY: bench-nvme
 bench-nvme: ## the NVMe/TCP target compared with tgtd, in memory: two minutes
 	@hack/setup.sh --vm

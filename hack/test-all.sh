@@ -25,13 +25,14 @@ debian-13      the commands of the README in a minimal Debian 13, and without ap
 kube-oldest    the oldest supported Kubernetes
 kube-newest    the newest supported Kubernetes
 node-6.1       volumes on a node that is a VM, with systemd, udev and Linux 6.1
-faults-6.1     that node is fenced, shut down, and loses power (POWER_CUTS=2 times)
+faults-6.1     that node is fenced, shut down, and loses power
 node-newest    node-6.1 with the newest kernel of Debian
 faults-newest  faults-6.1, likewise
 vm-targets     Linux in a VM as a host of the NVMe/TCP and iSCSI targets
 vm-attach      the attach agent on two versions of Linux in a VM
 vm-zfs         kernel ZFS in a VM reads what replicas wrote
-vm-zvol        replicas on kernel ZFS in a VM'
+vm-zvol        replicas on kernel ZFS in a VM
+vm-power       20 power cuts of a VM that has a whole volume'
 
 DISK_TESTS='Disks|VhostUser|VolumeOnDisks|Drain'
 FAULT_TESTS='Storm|Partition|Node|AllGoesOn|Zones|Replaced|ReplicasOnline|LevelsOnline|OldBackup|Garbage'
@@ -102,11 +103,12 @@ run_part() {
   kube-oldest) make_stage versions VERSIONS=1.30.3 ;;
   kube-newest) make_stage versions VERSIONS=1.37.3 ;;
   node-*) on_vm "${1#node-}" -run "^TestVM" -skip "^TestVM($VM_FAULT_TESTS)" ;;
-  faults-*) on_vm "${1#faults-}" -run "^TestVM($VM_FAULT_TESTS)" -power-cuts "${POWER_CUTS:-2}" ;;
+  faults-*) on_vm "${1#faults-}" -run "^TestVM($VM_FAULT_TESTS)" ;;
   vm-targets)
     make_stage vm-nvme
     make_stage vm-iscsi
     ;;
+  vm-power) make_stage vm-power POWER_CUTS=20 ;;
   vm-attach | vm-zfs | vm-zvol) make_stage "$1" ;;
   esac
 }

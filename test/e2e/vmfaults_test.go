@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-var powerCuts = flag.Int("power-cuts", 2, "how often TestVMPowerCuts cuts the power")
+var powerCuts = flag.Int("power-cuts", 1, "how often TestVMPowerCuts cuts the power")
 
 // TestVMFencedNodeReturns: the node loses its network under writes, and its volumes go to another
 // node. When it returns, its blocked processes end and its kubelet unmounts, without a reboot.

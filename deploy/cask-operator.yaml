@@ -2608,6 +2608,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - ""
+  resources:
+  - nodes
+  verbs:
+  - get
+- apiGroups:
   - cask.storage
   resources:
   - snapshots

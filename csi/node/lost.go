@@ -17,8 +17,7 @@ import (
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
-// lostInterval is how often attachments are looked at that their targets
-// refuse.
+// lostInterval is how often attachments are looked at that are not connected.
 const lostInterval = 3 * time.Second
 
 // Start trims volumes, and ends attachments, until ctx is done.
@@ -31,8 +30,8 @@ func (s *Server) Start(ctx context.Context) error {
 	return nil
 }
 
-// giveUpAllLost ends attachments, until ctx is done, whose volume has lost writes or was given
-// to another host meanwhile. Their requests then fail instead of waiting without end, so
+// giveUpAllLost ends attachments, until ctx is done, whose volume has lost writes or was taken
+// from this node meanwhile. Their requests then fail instead of waiting without end, so
 // that processes that hang in them can end and the kubelet can take the volume away. An
 // attachment that was only withdrawn may be given back, and waits.
 func (s *Server) giveUpAllLost(ctx context.Context) {
@@ -68,17 +67,19 @@ func (s *Server) giveUpIfLost(ctx context.Context, info agent.Info) {
 		s.giveUpLoss(ctx, info)
 		return
 	}
-	// The kernel does not say why it is not connected.
-	mayBeRefused := info.Link.Refused || info.Path == agent.PathKernel
-	if info.Link.Connected || !mayBeRefused || s.opt.Owner == nil {
+	if info.Link.Connected || s.opt.Owner == nil {
 		return
 	}
 	owner, err := s.opt.Owner(ctx, info.Spec.Volume)
+	lost := owner != "" && owner != info.Spec.HostNQN
+	if err == nil && owner == "" && s.opt.Detached != nil {
+		lost, err = s.opt.Detached(ctx, s.opt.Node, info.Spec.Volume)
+	}
 	if err != nil {
 		s.opt.Log.Warn("not known who the volume belongs to; waiting for its target", "volume", info.Spec.Volume, "err", err)
 		return
 	}
-	if owner == "" || owner == info.Spec.HostNQN {
+	if !lost {
 		return
 	}
 	if err := s.giveUp(ctx, info, owner); err != nil {
@@ -98,7 +99,7 @@ func (s *Server) giveUpLoss(ctx context.Context, info agent.Info) {
 
 // giveUp fails what is in flight of an attachment, and takes its device away.
 func (s *Server) giveUp(ctx context.Context, info agent.Info, owner string) error {
-	s.opt.Log.Warn("another host has the volume now: unwritten data on this node is discarded",
+	s.opt.Log.Warn("this node no longer has the volume: unwritten data on this node is discarded",
 		"volume", info.Spec.Volume, "here", info.Spec.HostNQN, "now", owner)
 	return s.detachByForce(ctx, info)
 }

@@ -64,6 +64,9 @@ type Options struct {
 	// none may. Unwritten data is discarded here only when that is not this host, so
 	// never when Owner is nil.
 	Owner func(ctx context.Context, volume string) (hostNQN string, err error)
+	// Detached reports whether Kubernetes has taken a volume from a node for good, and has
+	// given it to no other. It may be nil.
+	Detached func(ctx context.Context, node, volume string) (bool, error)
 	// OpenKeys opens the keys that came with an attachment to a node; nil when
 	// that is not possible here.
 	OpenKeys func(ctx context.Context, node string, way publishcontext.Context) (dhchap.Secrets, error)

@@ -43,23 +43,23 @@ func (a *oneAttachment) Detach(_ context.Context, q agent.DetachRequest) error {
 
 func TestGiveUpLost(t *testing.T) {
 	for name, c := range map[string]struct {
-		path, owner string
-		link        agent.Link
-		want        bool
+		owner                     string
+		detached, connected, want bool
 	}{
-		"kernel, replaced":        {agent.PathKernel, "other", agent.Link{}, true},
-		"kernel, withdrawn":       {agent.PathKernel, "", agent.Link{}, false},
-		"kernel, target away":     {agent.PathKernel, "own", agent.Link{}, false},
-		"kernel, connected":       {agent.PathKernel, "other", agent.Link{Connected: true}, false},
-		"user space, replaced":    {agent.PathUser, "other", agent.Link{Refused: true}, true},
-		"user space, withdrawn":   {agent.PathUser, "", agent.Link{Refused: true}, false},
-		"user space, target away": {agent.PathUser, "other", agent.Link{}, false},
+		"replaced":    {owner: "other", want: true},
+		"detached":    {detached: true, want: true},
+		"withdrawn":   {},
+		"target away": {owner: "own"},
+		"connected":   {owner: "other", connected: true},
 	} {
-		a := &oneAttachment{info: agent.Info{Spec: agent.Spec{HostNQN: "own"}, Path: c.path, Link: c.link}}
-		owner := func(context.Context, string) (string, error) { return c.owner, nil }
-		New(Options{Attacher: a, Owner: owner, Log: slog.New(slog.DiscardHandler)}).giveUpLost(t.Context())
-		if a.forced != c.want {
-			t.Errorf("%s: detached by force: %v", name, a.forced)
+		for _, path := range []string{agent.PathKernel, agent.PathUser} {
+			a := &oneAttachment{info: agent.Info{Spec: agent.Spec{HostNQN: "own"}, Path: path, Link: agent.Link{Connected: c.connected}}}
+			owner := func(context.Context, string) (string, error) { return c.owner, nil }
+			detached := func(context.Context, string, string) (bool, error) { return c.detached, nil }
+			New(Options{Attacher: a, Owner: owner, Detached: detached, Log: slog.New(slog.DiscardHandler)}).giveUpLost(t.Context())
+			if a.forced != c.want {
+				t.Errorf("%s, %s: detached by force: %v", path, name, a.forced)
+			}
 		}
 	}
 }

@@ -5,7 +5,10 @@ package ownership
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -13,7 +16,7 @@ import (
 	"github.com/cask-storage/cask/csi/publishcontext"
 )
 
-// Reader reads Volumes.
+// Reader reads Volumes and Nodes.
 type Reader struct{ Client client.Reader }
 
 // Owner is the NQN of the one host that may use a volume now; empty when none
@@ -31,4 +34,22 @@ func (r Reader) Owner(ctx context.Context, volume string) (hostNQN string, err e
 		return publishcontext.HostNQN(a.Node, a.ID), nil
 	}
 	return "", nil
+}
+
+// Detached reports whether no node has a volume, and this node cannot get its attachment back.
+// Volume and Node must agree, so that a Volume that was edited or lost does not fail any I/O.
+func (r Reader) Detached(ctx context.Context, node, volume string) (bool, error) {
+	var v v1alpha1.Volume
+	if err := r.Client.Get(ctx, client.ObjectKey{Name: volume}, &v); client.IgnoreNotFound(err) != nil {
+		return false, fmt.Errorf("look up whose volume %s is: %w", volume, err)
+	}
+	if _, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]; withdrawn || v.Spec.Attachment != nil {
+		return false, nil
+	}
+	var n corev1.Node
+	if err := r.Client.Get(ctx, client.ObjectKey{Name: node}, &n); err != nil {
+		return false, fmt.Errorf("look up the volumes of node %s: %w", node, err)
+	}
+	isVolume := func(a corev1.AttachedVolume) bool { return strings.HasSuffix(string(a.Name), "^"+volume) }
+	return !slices.ContainsFunc(n.Status.VolumesAttached, isVolume), nil
 }

@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,29 @@ func TestPartition(t *testing.T) {
 	healthy(t, databaseVolume(t))
 	progress(t, 30*time.Second, 10)
 	nothingLost(t)
+}
+
+// TestPartitionOutlastsClaim: pod and claim are deleted while their node is cut off. When the node
+// returns, the process that waits for the volume ends, and the kubelet unmounts.
+func TestPartitionOutlastsClaim(t *testing.T) {
+	long(t)
+	taken := databaseNode(t)
+	ns, node := namespace(t), slices.DeleteFunc(nodes(t), func(n string) bool { return n == taken })[0]
+	class(t, ns, nil)
+	using(t, ns, "app", node, pvc{name: "data"})
+	volume := volumeOf(t, ns)
+	sh(t, ns, "app", "(while :; do date >> /data/f; sync /data/f; done) >/dev/null 2>&1 &")
+	lab(t, "node-partition", number(node))
+	t.Cleanup(func() { lab(t, "revive") })
+	startDeletion(t, thePod(ns, "app"), theClaim(ns, "data"))
+	awaitGone(t, 3*time.Minute, theClaim(ns, "data"))
+	lab(t, "node-heal", number(node))
+	eventually(t, 2*time.Minute, func() error {
+		if mounts := lab(t, "exec", number(node), "cat", "/proc/mounts"); strings.Contains(mounts, volume) {
+			return fmt.Errorf("%s still has %s mounted", node, volume)
+		}
+		return nil
+	})
 }
 
 // TestNodeWithOperatorKilled: the node under the database is also the one that

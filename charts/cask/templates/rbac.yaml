@@ -135,6 +135,9 @@ rules:
   - apiGroups: [cask.storage]
     resources: [volumes]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
   # It freezes file systems for Snapshots.
   - apiGroups: [cask.storage]
     resources: [snapshots]

@@ -70,6 +70,7 @@ func (n Node) Run(ctx context.Context) error {
 		n.Log.Warn("no API server: unmounting a volume that was given to another node will hang, keys come only through StorageClasses, and no events are written", "err", err)
 	} else {
 		o.Owner = ownership.Reader{Client: api}.Owner
+		o.Detached = ownership.Reader{Client: api}.Detached
 		o.OpenKeys = nodekeys.Store{Client: api, Namespace: n.Namespace}.Open
 		parts = append(parts, n.recorder(api, &o)...)
 		parts = append(parts, &reporter.Reporter{Client: api, Agent: attacher, Namespace: n.Namespace, Node: n.Node, Log: n.Log})

@@ -49,6 +49,7 @@ cached() {
   (
     flock 9
     [ -e "$file" ] && exit
+    rm -rf "$file".tmp.* # of a run that was killed
     tmp=$file.tmp.$BASHPID
     trap 'rm -rf "$tmp"' EXIT
     "$@" "$tmp" # not in a condition: there, set -e would not hold inside

@@ -136,12 +136,15 @@ func (s *Server) publishBlock(ctx context.Context, q *csi.NodePublishVolumeReque
 }
 
 // NodeUnpublishVolume takes it away again.
-func (s *Server) NodeUnpublishVolume(_ context.Context, q *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
+func (s *Server) NodeUnpublishVolume(ctx context.Context, q *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
 	if q.GetVolumeId() == "" || q.GetTargetPath() == "" {
 		return nil, invalid("a volume ID and a target path are required")
 	}
 	if err := s.mounts.Remove(q.GetTargetPath()); err != nil {
 		return nil, unmountError(q.GetVolumeId(), err)
+	}
+	if err := s.writeBack(ctx, q.GetVolumeId()); err != nil {
+		s.opt.Log.Warn("cached writes wait until the volume is unstaged", "volume", q.GetVolumeId(), "err", err)
 	}
 	return &csi.NodeUnpublishVolumeResponse{}, nil
 }

@@ -654,3 +654,21 @@ func TestLossNeedsANewStage(t *testing.T) {
 		})
 	}
 }
+
+// At a shutdown, the kubelet ends Cask's pods as soon as the volumes are unpublished.
+func TestUnpublishWritesThePageCache(t *testing.T) {
+	needHost(t)
+	d := newDriver(t, nil, nil)
+	v := newVolumeNamed(t, d, "ext4", "cached")
+	v.up()
+	data := pattern(4096)
+	if err := errors.Join(os.WriteFile(filepath.Join(v.target, "f"), data, 0o600), v.unpublish(v.target)); err != nil {
+		t.Fatal(err)
+	}
+	image := filepath.Join(t.TempDir(), "image")
+	run(t, "dd", "if="+v.info().Device, "of="+image, "iflag=direct", "conv=sparse", "bs=1M")
+	run(t, "e2fsck", "-p", "-E", "journal_only", image)
+	if !strings.Contains(run(t, "debugfs", "-R", "cat f", image), string(data)) {
+		t.Error("the file is not on the volume")
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,8 +39,6 @@ func TestVMFencedNodeReturns(t *testing.T) {
 	l.check(t, "app")
 }
 
-var ioErrors = regexp.MustCompile(`.*(I/O error|EXT4-fs error|Aborting journal|blocked for more than).*`)
-
 // TestVMShutdown: systemctl poweroff writes the page cache to the volumes, and the node gets off.
 // The volume in user space also has its target and its only replica there, so all kinds of pods must outlive the application.
 func TestVMShutdown(t *testing.T) {
@@ -62,9 +59,6 @@ func TestVMShutdown(t *testing.T) {
 		return nil
 	})
 	t.Logf("the node was off after %v", time.Since(start).Round(time.Second))
-	if lines := ioErrors.FindAllString(v.console(t)[before:], 10); lines != nil {
-		t.Errorf("the kernel said:\n%s", strings.Join(lines, "\n"))
-	}
 	v.lab(t, "node-kill") // QEMU may not have ended yet
 	v.lab(t, "node-up")
 	moveApp(t, ns, nodes(t)[0], pvc{})

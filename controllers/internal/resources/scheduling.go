@@ -15,7 +15,7 @@ import (
 // kubelet (1.34) never evicts its pods when the node runs short of something,
 // starts them even then, has the kernel kill them last (oom_score_adj -997), and
 // at a graceful shutdown ends them only when the applications have ended and
-// their volumes are unmounted. No class that an installation makes is as high:
+// their volumes are unpublished. No class that an installation makes is as high:
 // the kubelet's limit is 2,000,000,000, that of an own class half as much.
 const PriorityCritical = "system-node-critical"
 

@@ -1,0 +1,40 @@
+//go:build linux
+
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/cask-storage/cask/csi/internal/mount"
+)
+
+// writebackWait is how long a volume that does not answer can delay the end of a pod.
+const writebackWait = 30 * time.Second
+
+// writeBack writes the page cache of a volume, if it can. An unstage does that too, but at a
+// graceful shutdown the kubelet does not wait for it: it ends targets, replicas and this plugin as
+// soon as the volumes are unpublished.
+func (s *Server) writeBack(ctx context.Context, volume string) error {
+	ctx, cancel := context.WithTimeout(ctx, writebackWait)
+	defer cancel()
+	info, attached, err := s.opt.Attacher.Get(ctx, volume)
+	if err != nil || !attached || !info.Link.Connected {
+		return err
+	}
+	unlock, err := s.busy.Lock(ctx, volume)
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { // ends with the sync, which an unstage waits for
+		defer unlock()
+		done <- s.withFileSystem(ctx, volume, mount.FileSystem.Sync)
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

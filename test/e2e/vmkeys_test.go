@@ -2,10 +2,7 @@
 
 package e2e
 
-import (
-	"fmt"
-	"testing"
-)
+import "testing"
 
 // TestVMKeysInKernel: with attach.path=kernel, a volume with keys uses the kernel, which
 // authenticates again after a failover. Pods cannot read the keys. A kernel that lacks
@@ -42,5 +39,5 @@ func (v vm) patchAttachPod(t *testing.T, operation string) {
 	kubectl(t, "-n", "cask-system", "patch", "daemonset", "cask-attach", "--type=json", "-p", "["+operation+"]")
 	generation := kubectl(t, "-n", "cask-system", "get", "daemonset", "cask-attach", "-o", `jsonpath={.metadata.annotations.deprecated\.daemonset\.template\.generation}`)
 	pods := query{kind: "Pod", ns: "cask-system", labels: "app.kubernetes.io/component=cask-attach", fields: "spec.nodeName=" + string(v)}
-	awaitField(t, vmPatience, pods, `{.items[*].metadata.labels.pod-template-generation} {.items[*].status.conditions[?(@.type=="Ready")].status}`, fmt.Sprint(generation, " True"))
+	awaitField(t, vmPatience, pods, `{range .items[*]}{.metadata.labels.pod-template-generation},{.status.phase};{end}`, generation+",Running;")
 }

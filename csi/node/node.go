@@ -262,7 +262,7 @@ func (s *Server) attach(ctx context.Context, r agent.Request) (info agent.Info, 
 	}
 	info, err = s.opt.Attacher.Attach(ctx, r)
 	if err != nil {
-		return info, false, fromAgent(err, r.Volume)
+		return info, false, fromAgent(fmt.Errorf("node %s: %w", s.opt.Node, err), r.Volume)
 	}
 	s.opt.Log.Info(describe(s.opt.Node, info), "volume", r.Volume)
 	return info, !attached, nil

@@ -12,7 +12,7 @@ func TestVMKeysInKernel(t *testing.T) {
 	v.forceKernelPath(t, ns)
 	if _, err := v.try("grep -E '^CONFIG_NVME_(HOST_)?AUTH=[ym]' /boot/config-$(uname -r)"); err != nil {
 		createPodUsing(t, ns, "app", string(v), pvc{name: "log", class: ns + "-log"})
-		awaitEvents(t, vmPatience, ns, "reason=FailedMount", string(v), "CONFIG_NVME_AUTH")
+		awaitEvents(t, vmPatience, ns, "reason=FailedMount", string(v), "CONFIG_NVME_AUTH", "attach.path=auto")
 		t.Log("this kernel has no authentication")
 		return
 	}

@@ -251,6 +251,8 @@ func (a *Agent) add(ctx context.Context, r Request) (*attachment, error) {
 	if errors.Is(err, ErrNoKernel) && (a.opt.Choose != ChooseKernel || s.Frontend == FrontendISCSI) {
 		t.rec.Path, t.rec.Why, t.rec.Pod = PathUser, err.Error(), a.opt.Identity.Pod
 		err = a.addChild(ctx, t, r.Secrets)
+	} else if errors.Is(err, ErrNoKernel) {
+		err = fmt.Errorf("%w; with the chart value attach.path=auto, the volume would attach in user space", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.clean(t.dir, t.rec))

@@ -23,6 +23,7 @@ func TestVMFencedNodeReturns(t *testing.T) {
 	l.start(t, "app")
 	v.lab(t, "node-partition")
 	l.abandon()
+	startDeletion(t, thePod(ns, "app")) // it has no controller, so Cask would leave it
 	awaitGone(t, vmPatience, thePod(ns, "app"))
 	startApp(t, ns, nodes(t)[0], pvc{})
 	l.check(t, "app")
@@ -85,6 +86,7 @@ func TestVMPowerCutUnderPod(t *testing.T) {
 	l := &ledger{ns: ns}
 	l.start(t, "app")
 	v.cutPower(t, l)
+	startDeletion(t, thePod(ns, "app")) // it has no controller, so Cask would leave it
 	awaitGone(t, vmPatience, thePod(ns, "app"))
 	startApp(t, ns, nodes(t)[0], pvc{})
 	l.check(t, "app")

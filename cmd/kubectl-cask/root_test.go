@@ -21,7 +21,7 @@ import (
 
 func volume(name, state string) *v1alpha1.Volume {
 	return &v1alpha1.Volume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Now().Add(-3 * time.Hour))},
+		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(time.Now().Add(-9 * time.Hour))}, // too old to show minutes
 		Spec:       v1alpha1.VolumeSpec{Size: resource.MustParse("1Gi"), Consistency: "quorum"},
 		Status:     v1alpha1.VolumeStatus{State: state, InSync: "3/3"},
 	}
@@ -73,8 +73,8 @@ func TestCommands(t *testing.T) {
 	}{
 		{"volumes", objects, `
 NAME    CLAIM       STATE      IN SYNC   VOTING   LEVEL   SIZE   TARGET   ATTACHED   AGE
-pvc-1   shop/data   Healthy    3/3       -        -       1Gi    -        -          3h
-pvc-2   -           Degraded   3/3       -        -       1Gi    -        -          3h
+pvc-1   shop/data   Healthy    3/3       -        -       1Gi    -        -          9h
+pvc-2   -           Degraded   3/3       -        -       1Gi    -        -          9h
 `},
 		{"volumes", nil, "There are no volumes."},
 		{"pools", objects, `

@@ -5,6 +5,7 @@ package datapath
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -43,12 +44,23 @@ func (v *testVolume) repairDifference() {
 	}
 }
 
-// repairReplicas runs a repair while the host writes.
-func (v *testVolume) repairReplicas(from quorum.ReplicaID) (r *target.RepairResult) {
+// repairReplicas runs a repair while the host writes. These writes can make the target drop a slow
+// replica. The repair then asks to be repeated, and the host pauses for that.
+func (v *testVolume) repairReplicas(from quorum.ReplicaID) *target.RepairResult {
+	r := v.repairOnce(from, v.writeBatches)
+	if strings.Contains(r.Failed, "repeat the repair") {
+		v.flush()
+		v.awaitEqualReplicas()
+		r = v.repairOnce(from, func() {})
+	}
+	return r
+}
+
+func (v *testVolume) repairOnce(from quorum.ReplicaID, meanwhile func()) (r *target.RepairResult) {
 	q := volume.RepairRequest{Name: fmt.Sprint(len(v.trace)), From: from}
 	v.note("%s: repair from %q", v.name, from)
 	v.target.Repair(q)
-	v.writeBatches()
+	meanwhile()
 	v.await("the end of the repair", func() bool { r = v.target.Status().Repaired; return r != nil && r.Request == q.Name })
 	v.total.repaired += r.Rewritten
 	return r

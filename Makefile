@@ -167,7 +167,7 @@ vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, 
 	go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/zvol
 
 .PHONY: vm-power
-vm-power: ## a VM with a whole volume loses power under writes (POWER_CUTS=4): a minute for each cut
+vm-power: ## a VM with a whole volume loses power under writes (POWER_CUTS=4): a few minutes for each cut
 	@hack/setup.sh --vm
 	go test -tags conformance -count 1 -timeout 0 -v ./test/conformance/power -cuts $(or $(POWER_CUTS),4)
 

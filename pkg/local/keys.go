@@ -25,10 +25,7 @@ func makeKeys(dir string) (peer.Keys, error) {
 	if err := os.WriteFile(filepath.Join(keys.Dir, peer.RequiredFile), nil, 0o600); err != nil {
 		return keys, err
 	}
-	if err := os.WriteFile(path+".new", []byte(peer.NewKey()+"\n"), 0o600); err != nil {
-		return keys, err
-	}
-	return keys, os.Rename(path+".new", path)
+	return keys, replaceFile(path, []byte(peer.NewKey()+"\n"))
 }
 
 // keyArgs are the flags that say where the keys are.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/cask-storage/cask/internal/sys/atomicfile"
 	"github.com/cask-storage/cask/pkg/replication/peer"
 )
 
@@ -25,7 +26,7 @@ func makeKeys(dir string) (peer.Keys, error) {
 	if err := os.WriteFile(filepath.Join(keys.Dir, peer.RequiredFile), nil, 0o600); err != nil {
 		return keys, err
 	}
-	return keys, replaceFile(path, []byte(peer.NewKey()+"\n"))
+	return keys, atomicfile.Write(path, []byte(peer.NewKey()+"\n"))
 }
 
 // keyArgs are the flags that say where the keys are.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/cask-storage/cask/internal/sys/atomicfile"
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
@@ -63,5 +64,5 @@ func (a FileAuthority) Keep(ctx context.Context, holder string, b []byte) error 
 	if rec.Holder != holder {
 		return fmt.Errorf("record %s is held by %q: %w", a.Path, rec.Holder, volume.ErrSuperseded)
 	}
-	return replace(a.kept(), b)
+	return atomicfile.Write(a.kept(), b)
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 
@@ -25,5 +26,8 @@ func (o options) inCluster(c targetd.Config) (targetd.Config, error) {
 		return c, err
 	}
 	c.Authority, c.Keeper, c.Reporter, c.Cluster, c.Refused = v, v, v, v, kube.ErrNotAdmitted
+	if pod := os.Getenv("PREDECESSOR_POD"); pod != "" {
+		c.AwaitPredecessor = func(ctx context.Context) { v.AwaitRelease(ctx, pod) }
+	}
 	return c, nil
 }

@@ -94,6 +94,7 @@ func (p *pass) updateTarget(u *update) {
 	want := p.settings.Tolerating(p.poolsInUse()...).Target(p.Volume, p.Keys.Secret)
 	have, ok := p.Deployments[want.Name]
 	u.pods++
+	p.followHandover(&have, want)
 	switch {
 	case !ok:
 		p.plan.Create = append(p.plan.Create, want)
@@ -101,10 +102,10 @@ func (p *pass) updateTarget(u *update) {
 	case isOutdated(&have, want):
 		u.outdated++
 		if !u.busy || !p.isServing() {
-			u.next = append(u.next, withNewSpec(&have, want))
+			u.next = append(u.next, p.replaceTarget(&have, want))
 		}
 	default:
-		u.busy = u.busy || !rolledOut(&have)
+		u.busy = u.busy || !p.newestTargetServes(&have)
 	}
 }
 

@@ -308,7 +308,7 @@ func (s Settings) replicaContainer(v *v1alpha1.Volume, r v1alpha1.VolumeReplica,
 	}
 }
 
-// deployment runs exactly one pod, never two at once.
+// deployment runs one pod. Two run at once only after HandOver.
 func (s Settings) deployment(v *v1alpha1.Volume, name string, labels map[string]string, pod corev1.PodSpec) *appsv1.Deployment {
 	d := &appsv1.Deployment{
 		ObjectMeta: s.meta(v, name, labels),

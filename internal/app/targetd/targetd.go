@@ -47,6 +47,8 @@ type Config struct {
 	Cluster   Cluster         // may be nil: all hosts are admitted
 	// Refused is the class of the errors by which Cluster refuses a host.
 	Refused error
+	// AwaitPredecessor returns when the target that this one replaces has stopped. It may be nil.
+	AwaitPredecessor func(ctx context.Context)
 }
 
 // Cluster has the settings of the volume, and decides about hosts.
@@ -69,17 +71,16 @@ func Run(ctx context.Context, c Config) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	if c.Cluster != nil {
-		initial := c                          // c.Settings changes below
-		wg.Go(func() { initial.follow(ctx) }) // ends with ctx
-		var err error
-		if c.Settings, err = c.Cluster.First(ctx); err != nil {
-			return fmt.Errorf("read the settings of volume %s: %w", c.Volume, err)
-		}
-	}
 	l, err := c.Frontend.Listen(c.Listen)
 	if err != nil {
 		return err
+	}
+	if c.Cluster != nil {
+		initial := c                          // c.Settings changes below
+		wg.Go(func() { initial.follow(ctx) }) // ends with ctx
+		if c.Settings, err = c.awaitTurn(ctx); err != nil {
+			return errors.Join(fmt.Errorf("read the settings of volume %s: %w", c.Volume, err), l.Close())
+		}
 	}
 	me := instance()
 	t := c.newTarget(me)

@@ -1,0 +1,50 @@
+package kube
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+)
+
+// TestAwaitRelease: something happens two seconds after a target has begun to stand by.
+func TestAwaitRelease(t *testing.T) {
+	const event = 2 * time.Second
+	status := func(change func(*v1alpha1.VolumeStatus)) func(*fake) {
+		return func(f *fake) { f.edit(func(v *v1alpha1.Volume) { change(&v.Status) }) }
+	}
+	for name, c := range map[string]struct {
+		predecessor string
+		happens     func(*fake)
+		want        time.Duration
+	}{
+		"the epoch is given back":      {"old", status(func(st *v1alpha1.VolumeStatus) { st.Holder = "" }), event},
+		"a third target takes over":    {"old", status(func(st *v1alpha1.VolumeStatus) { st.Target.Pod = "third" }), event},
+		"the predecessor is killed":    {"old", status(func(st *v1alpha1.VolumeStatus) { st.Conditions[0].Status = metav1.ConditionFalse }), event + maxStop},
+		"the Volume is deleted":        {"old", (*fake).remove, event},
+		"nothing ends the predecessor": {"old", func(*fake) {}, maxStandby},
+		"a failover, long afterwards":  {"older", func(*fake) {}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFake()
+				status(func(st *v1alpha1.VolumeStatus) {
+					st.Holder, st.Target.Pod = "old/1", "old"
+					st.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionServing, Status: metav1.ConditionTrue}}
+				})(f)
+				v := open(f, "new", "node1")
+				following(t, v)
+				synctest.Wait()
+				defer time.AfterFunc(event, func() { c.happens(f) }).Stop()
+				start := time.Now()
+				v.AwaitRelease(t.Context(), c.predecessor)
+				if took := time.Since(start); (took - c.want).Abs() > 2*standbyCheck {
+					t.Errorf("waited %v, want %v", took, c.want)
+				}
+			})
+		})
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -27,7 +28,7 @@ func Attach(ctx context.Context, o Options) (string, error) {
 	if st.NVMe.Addr == "" {
 		return "", fmt.Errorf("volume in %s speaks iSCSI, which attach does not: use an iSCSI initiator at %s, or a volume with --frontend nvme", o.Dir, st.ISCSI.Portal)
 	}
-	if a, err := readAttach(o.Dir); err == nil && runs(a.PID, o.Dir) {
+	if a, live := liveAttachment(o.Dir); live {
 		return a.Device, nil
 	}
 	if err := start(o.Dir, "attach", append([]string{o.Exe}, o.Args...)); err != nil {
@@ -36,9 +37,8 @@ func Attach(ctx context.Context, o Options) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
 	for {
-		st, err := readAttach(o.Dir)
-		if err == nil && runs(st.PID, o.Dir) && st.Device != "" {
-			return st.Device, nil
+		if a, live := liveAttachment(o.Dir); live && a.Device != "" {
+			return a.Device, nil
 		}
 		select {
 		case <-ctx.Done():
@@ -52,12 +52,20 @@ func Attach(ctx context.Context, o Options) (string, error) {
 type attached struct {
 	PID    int    `json:"pid"`
 	Device string `json:"device"`
+	Boot   string `json:"boot,omitempty"` // PID and Device mean nothing in another boot
 }
 
-func readAttach(dir string) (attached, error) {
+// liveAttachment reads attach.json, and reports whether its process still serves.
+func liveAttachment(dir string) (attached, bool) {
 	var a attached
 	err := readJSON(filepath.Join(dir, "attach.json"), &a)
-	return a, err
+	return a, err == nil && (a.Boot == "" || a.Boot == bootID()) && runs(a.PID, dir)
+}
+
+// bootID is empty if the kernel does not tell it.
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(id))
 }
 
 // ServeAttach runs an AttachServer.
@@ -100,7 +108,7 @@ func (s AttachServer) Run(ctx context.Context) error {
 	}
 	file := filepath.Join(s.Dir, "attach.json")
 	defer os.Remove(file)
-	if err := writeJSON(file, attached{os.Getpid(), a.DevicePath()}); err != nil {
+	if err := writeJSON(file, attached{os.Getpid(), a.DevicePath(), bootID()}); err != nil {
 		return err
 	}
 	select {
@@ -113,9 +121,9 @@ func (s AttachServer) Run(ctx context.Context) error {
 
 // Detach takes the block device away.
 func Detach(ctx context.Context, dir string) error {
-	a, err := readAttach(dir)
-	if err != nil || !runs(a.PID, dir) {
-		return nil //nolint:nilerr // nothing is attached
+	a, live := liveAttachment(dir)
+	if !live {
+		return nil
 	}
 	return stop(ctx, dir, a.PID)
 }

@@ -51,9 +51,10 @@ func Down(ctx context.Context, dir string) error {
 	return os.Remove(filepath.Join(dir, "state.json"))
 }
 
-// runs reports whether pid is a process of the volume in dir.
+// runs reports whether pid is another process of the volume in dir. /proc answers for threads too.
 func runs(pid int, dir string) bool {
-	if pid <= 0 {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil || pid == os.Getpid() || !strings.Contains(string(status), fmt.Sprintf("\nTgid:\t%d\n", pid)) {
 		return false
 	}
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))

@@ -224,7 +224,7 @@ func writeJSON(path string, v any) error {
 func ReadState(dir string) (State, error) {
 	var st State
 	err := readJSON(filepath.Join(dir, "state.json"), &st)
-	if a, err := readAttach(dir); err == nil && runs(a.PID, dir) {
+	if a, live := liveAttachment(dir); live {
 		st.Device = a.Device
 	}
 	if s, err := readSpec(dir); err == nil {

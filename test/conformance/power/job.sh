@@ -30,10 +30,12 @@ same "what was only in the page cache" "$(cat /node/canary 2>/dev/null)" ""
 step "the volume"
 check "start" cask up --replicas 1 --size 256Mi
 device=$(cask attach)
+same "the device's size" "$(blockdev --getsize64 "$device")" $((256 << 20))
 [ "$BOOT" != 0 ] || mkfs.ext4 -q "$device"
 check "replay the journal" e2fsck -p -E journal_only "$device"
 check "the file system is consistent" e2fsck -fn "$device"
 check "mount" mount "$device" /mnt
+mountpoint -q /mnt || { tail -n 20 /node/volume/attach.json /node/volume/logs/*; exit; }
 same "flushed records lost, of $FLUSHED" "$(count_lost)" 0
 [ "$BOOT" != "$LAST" ] || exit
 

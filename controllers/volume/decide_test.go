@@ -406,6 +406,9 @@ func (b *bench) restart(name string) {
 		b.s.Volume.Status.State = v1alpha1.VolumeHealthy
 	}
 	b.s.Deployments[name] = b.rolled(d)
+	if !isReplica {
+		b.takeOver()
+	}
 }
 
 func planOf(p Plan, _ bool) Plan { return p }

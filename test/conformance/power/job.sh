@@ -9,15 +9,17 @@ count_lost() {
     print $lost' "$FLUSHED"
 }
 
-# write_ledger also writes and deletes other files, without a flush.
+# write_ledger also writes and deletes other files, without a flush. The canary of each record
+# stays in the page cache of the node, so a cut that is too kind leaves the last one.
 write_ledger() {
   perl -e 'use IO::Handle; use Fcntl; $| = 1; $n = $ARGV[0];
     sysopen(F, "/mnt/ledger", O_WRONLY | O_CREAT) or die $!; sysseek(F, $n * 4096, 0);
     while (1) {
       open(G, ">", "/mnt/other" . $n % 7); print G "x" x rand(20000); close G;
       syswrite(F, sprintf("%07d\n", $n) x 512) == 4096 && F->sync or die $!;
-      print "@@ FLUSHED ", ++$n, ".\n";
-    }' "$FLUSHED"
+      open(C, ">", "/node/canary$ARGV[1]-" . ++$n); print C "cached"; close C;
+      print "@@ FLUSHED $n.\n";
+    }' "$FLUSHED" "$BOOT"
 }
 
 step "the node's disk"
@@ -25,7 +27,7 @@ modprobe -a virtio_blk crc32c ext4 fuse loop
 wait_for "the disk" test -b /dev/vda
 [ "$BOOT" != 0 ] || mkfs.ext4 -q -E lazy_journal_init=1 /dev/vda
 check "mount it" mount --mkdir /dev/vda /node
-same "what was only in the page cache" "$(cat /node/canary 2>/dev/null)" ""
+same "what was only in the page cache" "$(cat "/node/canary$((BOOT - 1))-$FLUSHED" 2>/dev/null)" ""
 
 step "the volume"
 check "start" cask up --replicas 1 --size 256Mi
@@ -42,6 +44,5 @@ same "flushed records lost, of $FLUSHED" "$(count_lost)" 0
 step "writing until the power is cut"
 echo 0 >/proc/sys/vm/dirty_writeback_centisecs
 echo 360000 >/proc/sys/vm/dirty_expire_centisecs
-echo cached >>/node/canary
 write_ledger
 echo "FAIL the writer ended"

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -84,4 +85,30 @@ func TestNoHandoverWithoutService(t *testing.T) {
 	if d := b.s.Deployments[targetName]; resources.Predecessor(&d) != "" {
 		t.Errorf("the new target waits for %s", resources.Predecessor(&d))
 	}
+}
+
+// The new pod lacks its image, and then a drain evicts the old one. The old ReplicaSet replaces it
+// only as long as the update is a rolling one.
+func TestOldReleaseServesUntilTheNewOneStarts(t *testing.T) {
+	b := startHandover(t)
+	b.pod("new", "node1", v1alpha1.RoleTarget, "")
+	old, next := len(b.s.Pods)-2, len(b.s.Pods)-1
+	b.s.Pods[next].Status = corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{
+		{Name: "target", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}}}
+	d := b.rolled(b.s.Deployments[targetName])
+	d.Status.Replicas = 2 // one is updated, the other is available
+	b.s.Deployments[targetName] = d
+
+	b.s.Pods[old].DeletionTimestamp = new(metav1.Now())
+	b.expectStrategy(appsv1.RollingUpdateDeploymentStrategyType)
+
+	b.takeOver()
+	b.s.Pods[len(b.s.Pods)-1].CreationTimestamp = metav1.Now()
+	b.expectStrategy(appsv1.RollingUpdateDeploymentStrategyType)
+	b.condition(v1alpha1.ConditionUpdated, reasonUpdating)
+	b.condition(v1alpha1.ConditionPodsReady, "ImagePullBackOff")
+
+	b.s.Pods[next].Status = corev1.PodStatus{Phase: corev1.PodRunning}
+	b.expectStrategy(appsv1.RecreateDeploymentStrategyType)
+	b.condition(v1alpha1.ConditionUpdated, reasonUpdating)
 }

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -26,7 +27,7 @@ const (
 func (p *pass) reportPodStatus() {
 	p.detectTargetGone()
 	p.reportRefusedPods()
-	p.reportPodProblem("target", p.newest(v1alpha1.RoleTarget, ""))
+	p.reportPodProblem("target", cmp.Or(p.blockedTarget(), p.newest(v1alpha1.RoleTarget, "")))
 	for _, r := range p.inUse() {
 		pod := p.newest(v1alpha1.RoleReplica, r.ID)
 		if p.waitsForUncordon(r, pod) {
@@ -111,11 +112,17 @@ func whyNotReady(pod *corev1.Pod) (reason, message string) {
 		}
 	}
 	for _, c := range pod.Status.ContainerStatuses {
-		if w := c.State.Waiting; w != nil && w.Reason != "" && w.Reason != "ContainerCreating" {
+		if w := c.State.Waiting; isBlocked(c) {
 			return w.Reason, "container " + c.Name + " is waiting: " + w.Reason
 		}
 	}
 	return reasonStarting, "it is starting"
+}
+
+// isBlocked reports whether a container waits because something has failed.
+func isBlocked(c corev1.ContainerStatus) bool {
+	w := c.State.Waiting
+	return w != nil && w.Reason != "" && w.Reason != "ContainerCreating"
 }
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }

@@ -96,14 +96,14 @@ func (s *State) whyNodeIsNeeded(v *v1alpha1.Volume) string {
 
 // replaceTargets deletes the target pods whose volumes can be served from other nodes. Their
 // Deployments create new pods at once, so it waits until Kubernetes keeps new pods off this node.
-func (p *pass) replaceTargets(targets map[string]*corev1.Pod) {
+func (p *pass) replaceTargets(targets map[string][]corev1.Pod) {
 	if p.kubeletResponds() && !p.isGraceOver() {
 		return
 	}
 	for i := range p.Volumes {
 		v := &p.Volumes[i]
-		pod := targets[v.Name]
-		if pod == nil {
+		pods := targets[v.Name]
+		if len(pods) == 0 {
 			continue
 		}
 		if why := p.whyNodeIsNeeded(v); why != "" {
@@ -112,7 +112,7 @@ func (p *pass) replaceTargets(targets map[string]*corev1.Pod) {
 		}
 		p.requeueAfter(recheckMove)
 		if p.Removed || hasNotReadyTaint(p.Node) {
-			p.plan.Delete = append(p.plan.Delete, *pod)
+			p.plan.Delete = append(p.plan.Delete, pods...)
 		}
 	}
 }

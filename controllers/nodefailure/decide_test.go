@@ -226,6 +226,7 @@ func TestTargets(t *testing.T) {
 	check(t, []decision{
 		{"lost", lost(0), (*State).target, "delete ctrl, again in 1s"},
 		{"without the volume's user", lost(0), func(s *State) { s.target(); s.volume().Spec.Attachment, s.Attachments = nil, nil }, "delete ctrl, again in 1s"},
+		{"two during an update", lost(0), func(s *State) { s.target(); s.target(); s.Pods[2].Name = "next" }, "delete ctrl, delete next, again in 1s"},
 		{"nothing is ever withdrawn", lost(0), func(s *State) { s.target(); s.Grace = 0 }, "delete ctrl, again in 1s"},
 		{"the next one could be placed there again", lost(0), func(s *State) { s.target(); s.Node.Spec.Taints = nil }, "again in 1s"},
 		{"node was removed", lost(0), func(s *State) { s.target(); s.removed() }, "delete ctrl, again in 1s"},

@@ -117,12 +117,14 @@ func (s *State) fitsAnotherNode(p *corev1.Pod) bool {
 	})
 }
 
-// listTargetPods returns the target pods on the node, by the name of their volume.
-func (s *State) listTargetPods() map[string]*corev1.Pod {
-	targets := map[string]*corev1.Pod{}
+// listTargetPods returns the target pods on the node, by the name of their volume. A volume has
+// two during an update.
+func (s *State) listTargetPods() map[string][]corev1.Pod {
+	targets := map[string][]corev1.Pod{}
 	for i := range s.Pods {
 		if p := &s.Pods[i]; p.Namespace == s.Namespace && p.Labels[v1alpha1.LabelRole] == v1alpha1.RoleTarget {
-			targets[p.Labels[v1alpha1.LabelVolume]] = p
+			volume := p.Labels[v1alpha1.LabelVolume]
+			targets[volume] = append(targets[volume], *p)
 		}
 	}
 	return targets

@@ -51,3 +51,22 @@ func TestFirstCause(t *testing.T) {
 		}
 	}
 }
+
+// During an update, the newest target pod is not the one that serves.
+func TestNewTargetCannotStart(t *testing.T) {
+	next := pod("pvc-1-ctrl-new", v1alpha1.RoleTarget, "")
+	next.CreationTimestamp = metav1.NewTime(now)
+	next.Status = corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{
+		{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}}}
+	f, err := Gather(t.Context(), fakeClient(t, append(healthy().objects(), next)...), Name{Namespace: "shop", Name: "data", System: "cask-system"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := f.targetPod().Name; got != "pvc-1-ctrl-x" {
+		t.Errorf("the target is said to be %s", got)
+	}
+	const want = "The target pod pvc-1-ctrl-x still serves, but its successor pvc-1-ctrl-new cannot start: ImagePullBackOff"
+	if found := Findings(f); len(found) != 1 || !strings.Contains(found[0].Problem, want) {
+		t.Errorf("found %+v, want %q", found, want)
+	}
+}

@@ -67,7 +67,13 @@ func (f *Facts) pod(labels map[string]string) *corev1.Pod {
 	return found
 }
 
+// targetPod is the pod that the status names while it is ready, and otherwise the newest.
 func (f *Facts) targetPod() *corev1.Pod {
+	for i := range f.Pods {
+		if p := &f.Pods[i]; p.Name == f.Volume.Status.Target.Pod && podReady(p) && p.DeletionTimestamp == nil {
+			return p
+		}
+	}
 	return f.pod(map[string]string{v1alpha1.LabelRole: v1alpha1.RoleTarget})
 }
 

@@ -177,6 +177,21 @@ func servingFindings(f *Facts) []Finding {
 		return one("applications wait and lose no data; see the replicas below", "I/O has been suspended for %s: %s: %s",
 			f.age(c.LastTransitionTime.Time), c.Reason, c.Message)
 	}
+	return f.successorFindings(pod)
+}
+
+// successorFindings is about an update whose new target pod does not start.
+func (f *Facts) successorFindings(serving *corev1.Pod) []Finding {
+	for i := range f.Pods {
+		p := &f.Pods[i]
+		ended := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
+		if p == serving || ended || podReady(p) || p.Labels[v1alpha1.LabelRole] != v1alpha1.RoleTarget {
+			continue
+		}
+		if why, next := f.podTrouble(p); why != "" {
+			return one(next, "The target pod %s still serves, but its successor %s %s.", serving.Name, p.Name, why)
+		}
+	}
 	return nil
 }
 

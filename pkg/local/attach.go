@@ -59,8 +59,11 @@ type attached struct {
 func liveAttachment(dir string) (attached, bool) {
 	var a attached
 	err := readJSON(filepath.Join(dir, "attach.json"), &a)
-	return a, err == nil && (a.Boot == "" || a.Boot == bootID()) && runs(a.PID, dir)
+	return a, err == nil && isThisBoot(a.Boot) && runs(a.PID, dir)
 }
+
+// isThisBoot also accepts the files of v0.2.0, which name no boot.
+func isThisBoot(id string) bool { return id == "" || id == bootID() }
 
 // bootID is empty if the kernel does not tell it.
 func bootID() string {

@@ -86,6 +86,12 @@ type State struct {
 	PIDs    PIDs   `json:"pids"`
 }
 
+// savedState is the content of state.json.
+type savedState struct {
+	State
+	Boot string `json:"boot,omitempty"` // PIDs mean nothing in another boot
+}
+
 const (
 	host        = "127.0.0.1"
 	defaultSize = 4 << 30
@@ -222,8 +228,12 @@ func writeJSON(path string, v any) error {
 // ReadState is the state of the volume in dir, ErrNotRunning when its
 // supervisor does not run.
 func ReadState(dir string) (State, error) {
-	var st State
-	err := readJSON(filepath.Join(dir, "state.json"), &st)
+	var saved savedState
+	err := readJSON(filepath.Join(dir, "state.json"), &saved)
+	if !isThisBoot(saved.Boot) {
+		saved, err = savedState{}, os.ErrNotExist
+	}
+	st := saved.State
 	if a, live := liveAttachment(dir); live {
 		st.Device = a.Device
 	}

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +27,26 @@ func TestAttachmentOfAnEarlierBoot(t *testing.T) {
 		if _, live := liveAttachment(dir); live != want {
 			t.Errorf("boot %q: attached is %v", boot, live)
 		}
+	}
+}
+
+// The numbers in state.json may then belong to a volume whose directory has a longer name.
+func TestStateOfAnEarlierBoot(t *testing.T) {
+	dir := t.TempDir()
+	other := exec.CommandContext(t.Context(), "tail", "-F", dir+"2/log")
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = other.Wait() })
+	waitUntilRuns(t, other.Process.Pid, dir+"2")
+	if err := writeJSON(filepath.Join(dir, "state.json"), map[string]any{"pids": PIDs{Supervisor: other.Process.Pid}, "boot": "earlier"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := Down(t.Context(), dir); !errors.Is(err, ErrNotRunning) {
+		t.Errorf("got %v, want %v", err, ErrNotRunning)
+	}
+	if !runs(other.Process.Pid, dir+"2") {
+		t.Error("a process of another volume was stopped")
 	}
 }
 

@@ -183,7 +183,7 @@ func (s *supervisor) record(c child, pid int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	*c.pid = pid
-	if err := writeJSON(filepath.Join(s.Dir, "state.json"), s.state); err != nil {
+	if err := writeJSON(filepath.Join(s.Dir, "state.json"), savedState{s.state, bootID()}); err != nil {
 		s.Log.Error("cannot write the volume's state", "err", err)
 	}
 }

@@ -36,14 +36,15 @@ func (r Reader) Owner(ctx context.Context, volume string) (hostNQN string, err e
 	return "", nil
 }
 
-// Detached reports whether no node has a volume, and this node cannot get its attachment back.
-// Volume and Node must agree, so that a Volume that was edited or lost does not fail any I/O.
+// Detached reports whether a volume has no writer, and this node cannot get its attachment back.
+// Volume and Node must agree, so that an object that was edited or lost does not fail any I/O.
 func (r Reader) Detached(ctx context.Context, node, volume string) (bool, error) {
 	var v v1alpha1.Volume
 	if err := r.Client.Get(ctx, client.ObjectKey{Name: volume}, &v); client.IgnoreNotFound(err) != nil {
 		return false, fmt.Errorf("look up whose volume %s is: %w", volume, err)
 	}
-	if _, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]; withdrawn || v.Spec.Attachment != nil {
+	reads := slices.ContainsFunc(v.Spec.Readers, func(a v1alpha1.VolumeAttachment) bool { return a.Node == node })
+	if _, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]; withdrawn || reads || v.Spec.Attachment != nil {
 		return false, nil
 	}
 	var n corev1.Node

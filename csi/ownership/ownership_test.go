@@ -23,7 +23,10 @@ func TestDetached(t *testing.T) {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: corev1.NodeStatus{VolumesAttached: attached}}
 	}
 	free := &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "v"}}
-	attached, withdrawn := free.DeepCopy(), free.DeepCopy()
+	attached, withdrawn, shared := free.DeepCopy(), free.DeepCopy(), free.DeepCopy()
+	shared.Spec.Readers = []v1alpha1.VolumeAttachment{{Node: "other"}, {Node: "n"}}
+	left := shared.DeepCopy()
+	left.Spec.Readers = left.Spec.Readers[:1]
 	attached.Spec.Attachment = &v1alpha1.VolumeAttachment{Node: "n"}
 	withdrawn.Annotations = map[string]string{v1alpha1.AnnotationFenced: "{}"}
 	for name, c := range map[string]struct {
@@ -33,6 +36,8 @@ func TestDetached(t *testing.T) {
 		"detached":                {[]client.Object{free, nodeWith("other-v")}, true},
 		"deleted":                 {[]client.Object{nodeWith("other-v")}, true},
 		"attached, not yet noted": {[]client.Object{attached, nodeWith("other-v")}, false},
+		"reader, Node is new":     {[]client.Object{shared, nodeWith("other-v")}, false},
+		"only other readers":      {[]client.Object{left, nodeWith("other-v")}, true},
 		"withdrawn":               {[]client.Object{withdrawn, nodeWith("other-v")}, false},
 		"attachment edited away":  {[]client.Object{free, nodeWith("v")}, false},
 		"Volume object lost":      {[]client.Object{nodeWith("v")}, false},

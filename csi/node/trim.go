@@ -110,31 +110,17 @@ func (s *Server) trim(ctx context.Context, volume string, p mount.Piece) error {
 	}
 }
 
-// trimmed is what came of a piece.
-type trimmed struct {
-	next uint64 // where the next one begins; 0: there is none
-	err  error
-}
-
-// trimOne trims one piece while no unmount of the volume is under way. A piece whose target
-// is away goes on in the background, and the volume counts as being trimmed.
-func (s *Server) trimOne(ctx context.Context, volume string, p mount.Piece) (next uint64, err error) {
+// trimOne trims one piece, and returns where the next one begins; 0: there is none.
+func (s *Server) trimOne(ctx context.Context, volume string, p mount.Piece) (uint64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, trimWait, errTrimWaits)
 	defer cancel()
-	unlock, err := s.busy.Lock(ctx, volume)
+	var next uint64
+	err := s.withoutUnmount(ctx, volume, func() (err error) {
+		next, err = mount.Trim(p)
+		return err
+	})
 	if err != nil {
-		return 0, context.Cause(ctx)
+		return 0, err
 	}
-	done := make(chan trimmed, 1)
-	go func() { // ends with the piece
-		defer unlock()
-		next, err := mount.Trim(p)
-		done <- trimmed{next, err}
-	}()
-	select {
-	case t := <-done:
-		return t.next, t.err
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
-	}
+	return next, nil
 }

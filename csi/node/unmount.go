@@ -81,3 +81,23 @@ func (s *Server) letGo(ctx context.Context, u unmounting) error {
 	s.opt.Log.Warn("the attachment has not ended yet; unmounting all the same", "volume", u.volume)
 	return nil
 }
+
+// withoutUnmount calls do while no unmount of the volume is in progress. If ctx ends first, as when
+// the target is unavailable, do goes on in the background and an unmount still waits for it.
+func (s *Server) withoutUnmount(ctx context.Context, volume string, do func() error) error {
+	unlock, err := s.busy.Lock(ctx, volume)
+	if err != nil {
+		return context.Cause(ctx)
+	}
+	done := make(chan error, 1)
+	go func() { // ends with do
+		defer unlock()
+		done <- do()
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

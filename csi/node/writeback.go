@@ -22,19 +22,9 @@ func (s *Server) writeBack(ctx context.Context, volume string) error {
 	if err != nil || !attached || !info.Link.Connected {
 		return err
 	}
-	unlock, err := s.busy.Lock(ctx, volume)
+	device, err := mount.DeviceOf(info.Device)
 	if err != nil {
 		return err
 	}
-	done := make(chan error, 1)
-	go func() { // ends with the sync, which an unstage waits for
-		defer unlock()
-		done <- s.withFileSystem(ctx, volume, mount.FileSystem.Sync)
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return s.withoutUnmount(ctx, volume, func() error { return withMounted(device, mount.FileSystem.Sync) })
 }

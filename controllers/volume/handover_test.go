@@ -74,7 +74,7 @@ func TestHandover(t *testing.T) {
 	b.settle()
 }
 
-// A rolling update would wait for ever if neither pod can be ready.
+// A rolling update would wait forever if neither pod can be ready.
 func TestNoHandoverWithoutService(t *testing.T) {
 	b := startHandover(t)
 	b.s.Volume.Status.State = v1alpha1.VolumeSuspended

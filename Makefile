@@ -99,6 +99,10 @@ measure-failover: ## seconds from a lost node to the next commit, and pauses wit
 measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 groups, on the demo's cluster (about 40 min)
 	@hack/measure.sh 'TestSnapshotCost|TestGroups' -snapshots 100 -groups 50
 
+.PHONY: measure-density
+measure-density: ## what attached and sleeping volumes cost, and how long waking takes, on the demo's cluster (ATTACHED=30 SLEEPING=300)
+	@hack/measure.sh TestDensity -attached $(or $(ATTACHED),30) -sleeping $(or $(SLEEPING),300)
+
 .PHONY: measure-disks
 measure-disks: setup ## what each engine costs, and the stall when a back end is killed (root; CASK_SPDK_TGT=path of spdk_tgt)
 	@. hack/lib.sh && with_zfs && DMU_TEST_COSTS=1 go test -p 1 -parallel 1 -count 1 -timeout 40m -v -run 'TestReal|TestCosts|TestBackEndKilled|TestVhostSpace' ./internal/pool/spdk ./pkg/store/dmu
@@ -129,6 +133,10 @@ store-mix: ## a random test of one ZFS store with kills and power loss, in all r
 chaos: kube ## a random test of operator and CSI controller against actions of users and tools, with new seeds (DURATION=1h, or SEED=1 to repeat one run)
 	@go test -count 1 -timeout 0 -v ./controllers/internal/chaos -seed $(or $(SEED),0) -duration $(or $(DURATION),1h)
 
+.PHONY: scale
+scale: kube ## time, API requests and memory of operator and CSI controller as volumes are added (VOLUMES=1000 NODES=50)
+	@go test -count 1 -timeout 0 -v ./controllers/internal/scale -run TestGrowth -volumes $(or $(VOLUMES),1000) -nodes $(or $(NODES),50)
+
 .PHONY: measure-replication
 measure-replication: build-target build-replica ## stalls, latencies with a slow replica, resync (root; about 20 min)
 	@hack/attack.sh measure
@@ -140,6 +148,10 @@ bench: ## what volumes cost here: CPU per operation, IOPS, latencies, pgbench (B
 .PHONY: bench-compare
 bench-compare: ## this tree compared with another commit, by benchstat (BASE=rev BENCH_ROUNDS=4 BENCH_ONLY=regexp)
 	@hack/bench.sh compare
+
+.PHONY: bench-limits
+bench-limits: ## rates under I/O limits, and the latency of a neighbour with and without them
+	@hack/bench.sh limits
 
 .PHONY: vm-nvme
 vm-nvme: ## Debian's kernel against the NVMe/TCP target, in a VM: three to ten minutes

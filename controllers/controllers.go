@@ -17,6 +17,8 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/accounts"
 	"github.com/cask-storage/cask/controllers/internal/attachpods"
+	"github.com/cask-storage/cask/controllers/internal/autogrow"
+	"github.com/cask-storage/cask/controllers/internal/balance"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
 	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/controllers/internal/resources"
@@ -54,13 +56,16 @@ type Options struct {
 // Scheme knows every kind the operator reads or writes.
 func Scheme() *runtime.Scheme { return scheme.New() }
 
-// Cache says what the manager watches: the operator's own namespace, and the policies of all.
+// Cache says what the manager watches: the operator's own namespace, and the policies and claims of all.
 // Of the events it keeps only the nodes' reports.
 func Cache(namespace string) cache.Options {
 	return cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}},
+		DefaultTransform: cache.TransformStripManagedFields(),
 		ByObject: map[client.Object]cache.ByObject{
 			&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
 			&corev1.Event{}:              {Field: fields.OneTermEqualSelector("reason", attachments.Reason)},
+
+			&corev1.PersistentVolumeClaim{}: autogrow.ClaimCache(),
 		}}
 }
 
@@ -74,8 +79,10 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&nodefailure.Reconciler{Client: c, API: api, Events: events, Grace: max(0, o.NodeFailureGrace), Namespace: o.Settings.Namespace},
 		&snapshot.Reconciler{Client: c, API: api},
 		&protection.Reconciler{Client: c, API: api, Events: events},
+		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
 		&attachpods.Reconciler{Client: c, API: api, Namespace: o.Settings.Namespace},
+		&autogrow.Reconciler{Client: c, Events: events, Namespace: o.Settings.Namespace},
 		storagepool.First{Directory: o.FirstPool},
 	}
 	for _, r := range reconcilers {

@@ -62,6 +62,7 @@ difference: {since: 1, bytes: 1}, conditions: [{type: Ready, ` + newCondition + 
 	{"target of a", "update Volume/a status", `[{op: add, path: /status/replicas/-, value: {id: r3, node: lost, pool: p}}]`, "in status.replicas"},
 	{"target of a", "update Volume/a status", `{status: {nextReplica: null}}`, "status.nextReplica"},
 	{"target of a", "update Volume/a status", `{status: {provisioning: other}}`, "status.provisioning"},
+	{"target of a", "update Volume/a status", `{status: {move: {replica: r0, node: n2, pool: p, reason: Locality}}}`, "status.move"},
 	{"target of a", "update Volume/a status", `{status: {target: {address: "10.0.0.2:4420"}}}`, "status.target.address"},
 	{"target of a", "update Volume/a status", `{status: {target: {keys: other}}}`, "in status.target"},
 	{"target of a", "update Volume/a status", `{status: {source: {volume: c}}}`, "in status.source"},

@@ -12,6 +12,7 @@ engine         the packages that link ZFS, likewise
 assertions     the engine with the debug checks of ZFS, likewise
 replication    the simulator with new seeds, the mutants, the whole model
 random         the random tests on real ZFS, real processes and a real API server
+scale          the control plane with 100 and 1,000 volumes, against stand-ins for 50 nodes
 fuzz           each fuzz target for 30 seconds
 cluster-disks  long cluster tests: disks and drains
 cluster-faults long cluster tests: lost nodes, partitions, replacements
@@ -87,6 +88,7 @@ run_part() {
     make_stage chaos DURATION=8m
     make_stage attack ROUNDS=30
     ;;
+  scale) make_stage scale ;;
   fuzz) make_stage fuzz ;;
   cluster-disks) on_cluster cluster_tests -parallel 3 -run "^Test($DISK_TESTS)" ;;
   cluster-faults) on_cluster cluster_tests -parallel 3 -run "^Test($FAULT_TESTS)" ;;

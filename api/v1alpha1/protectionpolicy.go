@@ -70,7 +70,7 @@ type ProtectedClaim struct {
 	// When that snapshot was requested.
 	// +optional
 	LastGoodAt *metav1.Time `json:"lastGoodAt,omitempty"`
-	// When the next snapshot is due.
+	// When the next snapshot is due. Absent while the volume is unused and has not changed since the last one.
 	// +optional
 	Next *metav1.Time `json:"next,omitempty"`
 	// Whether two scheduled times have passed without a good snapshot, or the schedule is invalid.

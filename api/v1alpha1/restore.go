@@ -50,7 +50,7 @@ const (
 	ReasonPlacementLost  = "PlacementLost"  // the volume existed before, and its replicas are not known
 )
 
-// ExtentSearch lists the extents of a node that no Volume's status lists.
+// ExtentSearch lists where the extents of a node differ from what the Volumes' statuses list.
 // It is atomic, because server-side apply turns a struct that becomes empty into null.
 // +structType=atomic
 type ExtentSearch struct {
@@ -63,6 +63,10 @@ type ExtentSearch struct {
 	// +optional
 	// +listType=atomic
 	Unlisted []UnlistedExtent `json:"unlisted,omitempty"`
+	// Extents of sleeping volumes that should be here, and are missing or damaged. At most 512.
+	// +optional
+	// +listType=atomic
+	Missing []string `json:"missing,omitempty"`
 }
 
 // UnlistedExtent is an extent that no Volume's status lists.

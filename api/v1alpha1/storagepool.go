@@ -40,6 +40,9 @@ type StoragePoolSpec struct {
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=253
 	Evacuate *[]string `json:"evacuate,omitempty"`
+	// How replicas are spread over the nodes. When absent, they move only on request.
+	// +optional
+	Rebalance *PoolRebalance `json:"rebalance,omitempty"`
 	// Label selector for the nodes of the pool. All nodes when absent.
 	// +optional
 	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`

@@ -21,6 +21,8 @@ import (
 // +kubebuilder:validation:XValidation:rule="has(self.source) == has(oldSelf.source) && (!has(self.source) || self.source.snapshot == oldSelf.source.snapshot && quantity(string(self.source.size)).compareTo(quantity(string(oldSelf.source.size))) == 0)",message="source cannot change: create another volume"
 // +kubebuilder:validation:XValidation:rule="(has(self.readOnly) && self.readOnly) == (has(oldSelf.readOnly) && oldSelf.readOnly)",message="readOnly cannot change: create another volume"
 // +kubebuilder:validation:XValidation:rule="has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment) : !has(self.readers)",message="a readOnly volume has a source, and readers in place of an attachment"
+// +kubebuilder:validation:XValidation:rule="!has(self.locality) || self.locality != 'strict' || self.replicas == 1 && has(self.preferredNode) && size(self.preferredNode) > 0",message="locality strict needs replicas 1 and a preferredNode"
+// +kubebuilder:validation:XValidation:rule="!has(self.locality) || self.locality != 'strict' || has(oldSelf.locality) && oldSelf.locality == 'strict'",message="locality cannot become strict: clone the claim into a StorageClass with locality strict"
 type VolumeSpec struct {
 	// Size of the block device that the application sees, in bytes; a multiple of 1Mi. It
 	// can grow at any time. A larger size that the volume has not reached yet can be
@@ -60,6 +62,12 @@ type VolumeSpec struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s')",message="replaceAfter must be at least 1s; omit it to wait indefinitely"
 	ReplaceAfter *metav1.Duration `json:"replaceAfter,omitempty"`
+	// How long the volume must be unused before it sleeps: it then has no pods until something
+	// needs it. When absent, the volume never sleeps. Volumes that are created for PVCs have 10m
+	// unless their StorageClass sets another value.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s')",message="sleepAfter must be at least 10s; omit it to keep the volume awake"
+	SleepAfter *metav1.Duration `json:"sleepAfter,omitempty"`
 	// When a write reaches stable storage: flush is at the next flush, as with any disk
 	// that has a write cache; always is before the write is acknowledged.
 	// +kubebuilder:validation:Enum=flush;always
@@ -123,6 +131,12 @@ type VolumeSpec struct {
 	// there if possible.
 	// +optional
 	PreferredNode string `json:"preferredNode,omitempty"`
+	// What follows the pod that uses the volume. With target (the default), the target moves to
+	// the pod's node at attach. With replica, one replica follows too. With strict, the only
+	// replica and the pod stay on preferredNode. With none, nothing moves.
+	// +optional
+	// +kubebuilder:validation:Enum=none;target;replica;strict
+	Locality string `json:"locality,omitempty"`
 	// PersistentVolumeClaim that the volume was created for, as <namespace>/<name>. Empty
 	// when unknown.
 	// +optional
@@ -152,6 +166,9 @@ type VolumeSpec struct {
 	// +listMapKey=node
 	// +kubebuilder:validation:MaxItems=24
 	Readers []VolumeAttachment `json:"readers,omitempty"`
+
+	IOLimits     `json:",inline"`
+	VolumeGrowth `json:",inline"`
 }
 
 // MaxReaders is the number of nodes that a target has connections for. The schema has the same.
@@ -302,6 +319,7 @@ const (
 	VolumeHealthy   = "Healthy"   // serving, every replica in sync
 	VolumeDegraded  = "Degraded"  // serving, but a replica is not in sync, or hosts may get no data or wrong data
 	VolumeSuspended = "Suspended" // I/O waits for replicas
+	VolumeAsleep    = "Asleep"    // unused, and without pods
 	VolumeDeleting  = "Deleting"
 )
 
@@ -351,7 +369,7 @@ type VolumeStatus struct {
 	// bound. If the claim is deleted in that time, the operator deletes the Volume.
 	// +optional
 	Provisioning string `json:"provisioning,omitempty"`
-	// Summary of the conditions: Pending, Healthy, Degraded, Suspended or Deleting.
+	// Summary of the conditions: Pending, Healthy, Degraded, Suspended, Asleep or Deleting.
 	State string `json:"state,omitempty"`
 	// Replicas in sync out of all replicas, such as "2/3".
 	InSync string `json:"inSync,omitempty"`
@@ -382,9 +400,21 @@ type VolumeStatus struct {
 	// +listMapKey=id
 	// +optional
 	Replicas []VolumeReplica `json:"replicas,omitempty"`
+	// Where the volume is used, or was used last. Written by the operator.
+	// +optional
+	Locality *VolumeLocality `json:"locality,omitempty"`
+	// The last request to move a replica, for locality or rebalancing, and its result.
+	// +optional
+	Move *VolumeMove `json:"move,omitempty"`
 	// Result of the last comparison of the replicas.
 	// +optional
 	Verification *VolumeVerification `json:"verification,omitempty"`
+	// When the last scrub ended that the volume was woken for.
+	// +optional
+	Scrubbed *metav1.Time `json:"scrubbed,omitempty"`
+	// Whether the volume sleeps, or why it does not. Absent without spec.sleepAfter.
+	// +optional
+	Sleep *VolumeSleep `json:"sleep,omitempty"`
 	// The last request to repair replicas that differ, and its result.
 	// +optional
 	Repair *VolumeRepair `json:"repair,omitempty"`

@@ -82,6 +82,9 @@ func (v *Volume) describe(obj *v1alpha1.Volume, s target.Status) []metav1.Condit
 	st := &obj.Status
 	st.Target.Pod, st.Target.Node = v.o.Pod, v.o.Node
 	recordRepair(st, s.Repaired)
+	if s.Scrubbed {
+		recordScrub(st)
+	}
 	st.Change, st.Exposed = cut(s.Core.Change), int64(min(s.Exposed, 1<<62)) //nolint:gosec // bounded
 	voters, votersInSync := s.Voting()
 	st.Voting = fmt.Sprintf("%d/%d", votersInSync, voters)
@@ -153,7 +156,7 @@ func verified(st *v1alpha1.VolumeStatus, v *target.Verification) []metav1.Condit
 	if v == nil {
 		return nil
 	}
-	out := &v1alpha1.VolumeVerification{Request: v.Request, Ended: metav1.NewTime(v.Ended.Truncate(time.Second)), Failed: cut(v.Failed), Seq: int64(v.Seq), //nolint:gosec // as Epoch
+	out := &v1alpha1.VolumeVerification{Request: userRequest(v.Request), Ended: metav1.NewTime(v.Ended.Truncate(time.Second)), Failed: cut(v.Failed), Seq: int64(v.Seq), //nolint:gosec // as Epoch
 		HeldBytes: signed(v.Held), ReadBytes: signed(v.Read), ComparedBytes: signed(v.Compared), UnreadableBytes: signed(v.Unreadable)}
 	for _, id := range v.Replicas {
 		out.Replicas = append(out.Replicas, string(id))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/settings"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/quorum"
 	"github.com/cask-storage/cask/pkg/target"
@@ -29,6 +30,7 @@ func settingsOf(obj *v1alpha1.Volume, node string) (target.Settings, error) {
 		Layout:    volume.Layout{Level: level, Zones: map[quorum.ReplicaID]string{}},
 		Addresses: map[quorum.ReplicaID]string{},
 		Size:      uint64(obj.Spec.Size.Value()), //nolint:gosec // the schema keeps it from being negative
+		Limits:    settings.LimitsOf(obj.Spec.IOLimits),
 	}
 	if obj.Spec.Source != nil {
 		if obj.Status.Source == nil {
@@ -40,6 +42,7 @@ func settingsOf(obj *v1alpha1.Volume, node string) (target.Settings, error) {
 	if ask := obj.Annotations[v1alpha1.AnnotationVerify]; obj.Status.Verification == nil || ask != obj.Status.Verification.Request {
 		s.Verify = ask
 	}
+	s.Verify, s.Scrub = cmp.Or(s.Verify, taskComparison(&obj.Status)), wantsScrub(&obj.Status)
 	s.VerifySoon, s.Repair = needsComparison(&obj.Status), pendingRepair(&obj.Status)
 	if obj.Spec.MinVoters != nil {
 		s.Layout.MinVoters = int(*obj.Spec.MinVoters)

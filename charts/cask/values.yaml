@@ -122,8 +122,8 @@ resources:
   # The pods of volumes and pools. The comments show the defaults. A CPU limit is not
   # possible, because it would slow down all writes. A change restarts the pods of every
   # volume, one after the other. Applications keep running.
-  target: {} # requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}
-  replica: {} # requests: {cpu: 50m, memory: 256Mi}, limits: {memory: 512Mi}
+  target: {} # requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}
+  replica: {} # requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 512Mi}
   ioc: {} # requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}
 
 # Labels of all objects and pods of this chart. The labels app.kubernetes.io/name and
@@ -169,6 +169,11 @@ snapshotController:
 # VolumeGroupSnapshots, for a cluster whose own snapshot controller serves them (API v1).
 # snapshotController.enabled turns them on too.
 groupSnapshots:
+  enabled: false
+
+# CSIStorageCapacity objects, so that the scheduler avoids nodes without room for a volume with
+# locality strict. A cluster autoscaler may then add no node for a pod with a new claim.
+storageCapacity:
   enabled: false
 
 # The sidecar that tells backup programs which blocks have changed. It runs when it has an

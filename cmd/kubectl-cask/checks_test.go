@@ -310,7 +310,7 @@ func (s *server) addVolume(ctx context.Context, name string, attachment *v1alpha
 func (s *server) testUninstall(t *testing.T) {
 	s.run(t, "uninstall --check").expect(t, 0, "StorageClass cask\n", "To uninstall, run: kubectl delete -f", "!CustomResourceDefinition", "!cask-confine")
 	s.patch(t, &appsv1.DaemonSet{}, "cask-attach", `[{"op": "remove", "path": "/spec/template/spec/containers/0/env"}]`) // as in v0.2.0
-	s.run(t, "uninstall --check").expect(t, 0, "ValidatingAdmissionPolicy cask-confine-csi-controller, ")
+	s.run(t, "uninstall --check").expect(t, 0, "ValidatingAdmissionPolicy cask-confine-claims, ")
 	must(t, s.addVolume(t.Context(), "busy", &v1alpha1.VolumeAttachment{Node: "good-1", ID: "a"}))
 	must(t, s.addVolume(t.Context(), "idle", nil))
 	s.kubectl(t, `{apiVersion: v1, kind: Pod, metadata: {name: db, namespace: cask-system},

@@ -22,7 +22,7 @@ import (
 // commands are the constructors of the subcommands that speak to a cluster.
 var commands = []func(cl *cluster) *cobra.Command{
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
-	preflightCommand, uninstallCommand,
+	rebalanceCommand, preflightCommand, uninstallCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.

@@ -36,7 +36,7 @@ func localCommand(log *logs.Options) *cobra.Command {
 		return err
 	}
 	for _, sub := range []func(*background) *cobra.Command{
-		localUp, localDown, localStatus, localVerify, localRepair, localResize, localAttach, localDetach, localSupervise, localServe, localHelper,
+		localUp, localDown, localStatus, localVerify, localRepair, localResize, localLimits, localAttach, localDetach, localSupervise, localServe, localHelper,
 	} {
 		c.AddCommand(sub(b))
 	}

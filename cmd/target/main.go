@@ -21,6 +21,7 @@ import (
 	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/internal/sys/version"
+	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/quorum"
 	"github.com/cask-storage/cask/pkg/target"
 	"github.com/cask-storage/cask/pkg/volume"
@@ -34,6 +35,7 @@ type options struct {
 	size            uint64
 	level           string
 	minVoters       int
+	limits          block.Limits
 	zone            string // of this target
 	replicas, zones map[quorum.ReplicaID]string
 }
@@ -123,10 +125,14 @@ func (o *options) settingsFlags(f *flag.FlagSet) {
 	f.StringVar(&o.zone, "zone", "", "zone of this target, for the level local"+only)
 	f.Func("replica", "ID=HOST:PORT of a replica; repeat for each replica"+only, pair(o.replicas, "ID=HOST:PORT"))
 	f.Func("replica-zone", "ID=ZONE of a replica, for the levels local and each; repeat for each replica"+only, pair(o.zones, "ID=ZONE"))
+	f.Func("limits", `limits of IOPS and bandwidth as JSON, such as {"maxIops":1000}`+only, func(s string) (err error) {
+		o.limits, err = targetd.ParseLimits(strings.NewReader(s))
+		return err
+	})
 }
 
 // settings are those of the flags.
 func (o options) settings() target.Settings {
-	return target.Settings{Addresses: o.replicas, Size: o.size, Layout: volume.Layout{Level: quorum.Level(o.level), MinVoters: o.minVoters,
+	return target.Settings{Addresses: o.replicas, Size: o.size, Limits: o.limits, Layout: volume.Layout{Level: quorum.Level(o.level), MinVoters: o.minVoters,
 		Replicas: slices.Sorted(maps.Keys(o.replicas)), Zones: o.zones, Zone: o.zone}}
 }

@@ -21,7 +21,7 @@ func flags(line string) (options, string, error) {
 const base = "--volume=v --authority=file:/r --size=1024 --replica=r0=a:1"
 
 func TestParse(t *testing.T) {
-	o, _, err := flags(base + " --replica-zone=r0=z --level=each --zone=z --min-voters=1 --durability=always --listen=:1")
+	o, _, err := flags(base + " --replica-zone=r0=z --level=each --zone=z --min-voters=1 --durability=always --listen=:1" + ` --limits={"maxIops":200}`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestParse(t *testing.T) {
 	c, err := o.connect()
 	s := c.Settings
 	if err != nil || c.Cluster != nil || s.Size != 1024 || s.Addresses["r0"] != "a:1" || s.Layout.Level != quorum.Each ||
-		s.Layout.Zones["r0"] != "z" || s.Layout.Zone != "z" || s.Layout.MinVoters != 1 {
+		s.Layout.Zones["r0"] != "z" || s.Layout.Zone != "z" || s.Layout.MinVoters != 1 || s.Limits.IOPS != 200 {
 		t.Errorf("%+v, %v", c, err)
 	}
 	if _, _, err := flags("--volume=v --authority=kube"); err != nil {
@@ -47,6 +47,7 @@ func TestParseRefuses(t *testing.T) {
 		base + " --frontend=nvme --frontend=iscsi":  "one frontend",
 		base + " --frontend=iscsi --frontend=iscsi": "one frontend",
 		base + " --replica=r1":                      "ID=HOST:PORT",
+		base + ` --limits={"maxIops":1}`:            "give 100 to",
 	} {
 		if _, out, err := flags(line); err == nil || !strings.Contains(out, want) {
 			t.Errorf("%s: %v, said %q", line, err, out)

@@ -50,11 +50,11 @@ func (r *Reconciler) readNode(ctx context.Context, from client.Reader, s *State,
 
 // hasCaskObjects reports, from the cache, whether anything on the node belongs to Cask.
 func (r *Reconciler) hasCaskObjects(ctx context.Context, s *State) (bool, error) {
+	name := s.Node.Name
 	var volumes v1alpha1.VolumeList
-	if err := r.Client.List(ctx, &volumes); err != nil {
+	if err := r.Client.List(ctx, &volumes, client.MatchingFields{indexUser: name}, client.UnsafeDisableDeepCopy); err != nil {
 		return false, err
 	}
-	name := s.Node.Name
 	if s.Node.Annotations[v1alpha1.AnnotationTainted] != "" || slices.ContainsFunc(volumes.Items, wasWithdrawnFrom(name)) {
 		return true, nil
 	}
@@ -62,11 +62,11 @@ func (r *Reconciler) hasCaskObjects(ctx context.Context, s *State) (bool, error)
 		return false, nil
 	}
 	var attachments storagev1.VolumeAttachmentList
-	if err := r.Client.List(ctx, &attachments); err != nil {
+	if err := r.Client.List(ctx, &attachments, client.UnsafeDisableDeepCopy); err != nil {
 		return false, err
 	}
 	var targets corev1.PodList
-	if err := r.Client.List(ctx, &targets, client.InNamespace(r.Namespace), client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleTarget}); err != nil {
+	if err := r.Client.List(ctx, &targets, client.InNamespace(r.Namespace), client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleTarget}, client.UnsafeDisableDeepCopy); err != nil {
 		return false, err
 	}
 	return s.Node.Annotations[annotationRecall] != "" || slices.ContainsFunc(volumes.Items, func(v v1alpha1.Volume) bool { return s.isAttachedInSpec(&v) }) ||

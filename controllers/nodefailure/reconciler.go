@@ -11,10 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -40,9 +42,30 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("nodefailure").
 		For(&corev1.Node{}).
+		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Volume{}, indexUser, listUsers) // before the first pass
+		})).
 		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(nodesOfVolume)).
 		Watches(&storagev1.VolumeAttachment{}, handler.EnqueueRequestsFromMapFunc(nodeOfAttachment)).
 		Complete(r)
+}
+
+// indexUser is the index of Volumes by listUsers.
+const indexUser = "user"
+
+// listUsers names the node that a Volume is attached to, and the one that it was withdrawn from.
+func listUsers(o client.Object) (nodes []string) {
+	v, ok := o.(*v1alpha1.Volume)
+	if !ok {
+		return nil
+	}
+	if v.Spec.Attachment != nil {
+		nodes = append(nodes, v.Spec.Attachment.Node)
+	}
+	if kept, ok := Kept(v); ok {
+		nodes = append(nodes, kept.Node)
+	}
+	return nodes
 }
 
 func nodesOfVolume(_ context.Context, o client.Object) []reconcile.Request {
@@ -51,11 +74,8 @@ func nodesOfVolume(_ context.Context, o client.Object) []reconcile.Request {
 		return nil
 	}
 	var requests []reconcile.Request
-	if v.Spec.Attachment != nil {
-		requests = append(requests, requestFor(v.Spec.Attachment.Node))
-	}
-	if kept, ok := Kept(v); ok {
-		requests = append(requests, requestFor(kept.Node))
+	for _, node := range listUsers(v) {
+		requests = append(requests, requestFor(node))
 	}
 	if v.Status.Target.Node != "" {
 		requests = append(requests, requestFor(v.Status.Target.Node))

@@ -57,6 +57,7 @@ func newBench(t *testing.T, s *State, more ...client.Object) *bench {
 	}
 	c := fake.NewClientBuilder().WithScheme(scheme.New()).WithObjects(objects...).WithStatusSubresource(&corev1.Node{}, &corev1.Pod{}, &v1alpha1.Volume{}).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
+		WithIndex(&v1alpha1.Volume{}, indexUser, listUsers).
 		WithInterceptorFuncs(interceptor.Funcs{Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			b.made = append(b.made, o.GetName())
 			o.SetUID("moment")

@@ -125,10 +125,16 @@ func (s *State) listReattached() []*v1alpha1.Volume {
 // listAttached returns the volumes that are attached to the node, according to their spec or to a
 // VolumeAttachment.
 func (s *State) listAttached() []*v1alpha1.Volume {
+	recorded := map[string]bool{}
+	for i := range s.Attachments {
+		if a := &s.Attachments[i]; a.Spec.Attacher == v1alpha1.DriverName && a.Spec.NodeName == s.Node.Name {
+			recorded[s.volumeOf(a)] = true
+		}
+	}
 	var mine []*v1alpha1.Volume
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
-		if s.isAttachedInSpec(v) || s.findAttachment(v.Name, s.Node.Name) != nil {
+		if s.isAttachedInSpec(v) || recorded[v.Name] {
 			mine = append(mine, v)
 		}
 	}

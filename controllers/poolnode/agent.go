@@ -48,8 +48,8 @@ func (a *Agent) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	} else if err != nil {
 		return again, fmt.Errorf("StoragePool %s: read: %w", a.Base.Pool, err)
 	}
-	var volumes v1alpha1.VolumeList
-	if err := a.Client.List(ctx, &volumes); err != nil {
+	var volumes v1alpha1.VolumeList // the cache's own: read only
+	if err := a.Client.List(ctx, &volumes, client.UnsafeDisableDeepCopy); err != nil {
 		return again, fmt.Errorf("list Volumes: %w", err)
 	}
 	cfg := buildFileConfig(a.Base, pool, volumes.Items)

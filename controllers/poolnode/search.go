@@ -34,7 +34,7 @@ func searchExtents(at ioc.FileConfig, o observation, volumes []v1alpha1.Volume) 
 			}
 		}
 	}
-	search := &v1alpha1.ExtentSearch{Volumes: newestKeys(unplaced)}
+	search := &v1alpha1.ExtentSearch{Volumes: newestKeys(unplaced), Missing: findMissing(at, o, volumes)}
 	for _, x := range o.extents {
 		if listed[place{x.Name, x.Disk}] {
 			continue

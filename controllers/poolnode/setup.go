@@ -30,7 +30,7 @@ func Options(pool string) ctrl.Options {
 		Scheme:                 scheme.New(),
 		Metrics:                metricsserver.Options{BindAddress: "0"},
 		HealthProbeBindAddress: "0",
-		Cache: cache.Options{ByObject: map[client.Object]cache.ByObject{
+		Cache: cache.Options{DefaultTransform: cache.TransformStripManagedFields(), ByObject: map[client.Object]cache.ByObject{
 			&v1alpha1.StoragePool{}: {Field: fields.OneTermEqualSelector("metadata.name", pool)},
 		}},
 	}

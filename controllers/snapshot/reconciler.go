@@ -91,7 +91,7 @@ func (r *Reconciler) gather(ctx context.Context, name string) (Found, error) {
 		volumes = r.API
 	}
 	var all v1alpha1.VolumeList
-	if err := volumes.List(ctx, &all); err != nil {
+	if err := volumes.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil { // read only
 		return f, err
 	}
 	for _, v := range all.Items {

@@ -121,7 +121,7 @@ func (r *Reconciler) gather(ctx context.Context, name string) (*State, error) {
 		volumes = r.API // one that has just been placed here must not be missed
 	}
 	var all v1alpha1.VolumeList
-	if err := volumes.List(ctx, &all); err != nil {
+	if err := volumes.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil { // read only
 		return nil, err
 	}
 	s.Volumes = all.Items

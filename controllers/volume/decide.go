@@ -42,9 +42,11 @@ type Plan struct {
 	Update   []client.Object
 	Delete   []client.Object
 	Events   []Event
-	Turn     bool          // the volume gets its turn to be updated
+	Turn     bool          // the volume gets its turn to be updated, or to wake
 	Again    time.Duration // look again after; 0 waits for a change
 
+	stop        []client.Object // deleted in the foreground, after Delete
+	roomOn      []string        // nodes whose room the plan depends on, besides those of new replicas
 	edits       []repair.Edit   // undone after the rest
 	keepAddress *corev1.Service // the one of Create that must not get another address
 	replicas    string          // a new value of v1alpha1.AnnotationReplicas, written last
@@ -90,14 +92,18 @@ func (p *pass) decide() error {
 	}
 	p.checkCHAPSecret()
 	p.reconcileNodeKeys()
+	p.reviewSleepingReplicas()
 	if placed, err := p.placeReplicas(); !placed || err != nil {
 		return err
+	}
+	if !p.reconcileSleep() {
+		return nil
 	}
 	return p.reconcileObjects()
 }
 
-// routineReasons get no event: they occur when a volume starts or its target moves.
-var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated}
+// routineReasons get no event: they occur when a volume starts or sleeps, or its target moves.
+var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated, reasonAsleep, reasonWaking}
 
 // finishPlan turns findings into conditions, a status write and events.
 func (p *pass) finishPlan() {
@@ -172,6 +178,7 @@ func (p *pass) buildDemand() Demand {
 		Extent:    extentOf(p.Volume),
 		Preferred: p.Volume.Spec.PreferredNode,
 		Zones:     p.Volume.Spec.Zones,
+		Node:      p.Volume.PinnedNode(),
 	}
 }
 
@@ -184,7 +191,14 @@ func (p *pass) chooseSites(d Demand) ([]Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Place(d, all)
+	if all, err = d.selectSites(all); err != nil {
+		return nil, err
+	}
+	placed, err := Place(d, all)
+	if err != nil {
+		return nil, err
+	}
+	return placed, p.checkAddresses(len(placed))
 }
 
 // addFirstReplicas records the first replicas, which vote from the start. A later one votes once
@@ -204,6 +218,7 @@ func (p *pass) finding(typ string, status metav1.ConditionStatus, reason, messag
 // exist.
 func (p *pass) reconcileObjects() error {
 	p.reconcileServices()
+	p.reportRefusedService()
 	p.reportReachable()
 	keyed := p.reconcilePeerKey()
 	if p.want.Target.Address == "" || slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.Address == "" }) {

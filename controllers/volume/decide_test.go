@@ -106,7 +106,14 @@ func (b *bench) pass() (Plan, bool) {
 			delete(b.s.Deployments, o.GetName())
 		case *corev1.Service:
 			delete(b.s.Services, o.GetName())
+		case *policyv1.PodDisruptionBudget:
+			b.s.Budget = nil
 		}
+	}
+	for _, o := range plan.stop {
+		d := b.s.Deployments[o.GetName()]
+		d.DeletionTimestamp = new(metav1.NewTime(b.s.Now))
+		b.s.Deployments[d.Name] = d
 	}
 	if plan.Finalize != nil {
 		b.s.Volume.Finalizers = nil
@@ -114,7 +121,7 @@ func (b *bench) pass() (Plan, bool) {
 			b.s.Volume.Finalizers = []string{v1alpha1.FinalizerData}
 		}
 	}
-	return plan, plan.Status != nil || plan.Finalize != nil || len(plan.Create)+len(plan.Update)+len(plan.Delete) > 0
+	return plan, plan.Status != nil || plan.Finalize != nil || len(plan.Create)+len(plan.Update)+len(plan.Delete)+len(plan.stop) > 0
 }
 
 func (b *bench) rolled(d appsv1.Deployment) appsv1.Deployment {
@@ -317,9 +324,10 @@ func TestOperatorRestart(t *testing.T) {
 	}
 }
 
-// TestAttachDoesNotRestart: where the consumer is does not restart the target.
+// TestAttachDoesNotRestart: with locality none, where the consumer is does not restart the target.
 func TestAttachDoesNotRestart(t *testing.T) {
 	b := newBench(t)
+	b.s.Volume.Spec.Locality = v1alpha1.LocalityNone
 	b.serve()
 	b.s.Volume.Spec.Attachment = &v1alpha1.VolumeAttachment{Node: "node2", ID: "a"}
 	if plan, busy := b.pass(); busy {

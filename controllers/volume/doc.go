@@ -16,13 +16,17 @@
 // each write is still on as many replicas as declared (internal/rules/placement, Least). The
 // condition Placed is False until every replica has a place; one that gets it later is rebuilt
 // before it votes. It needs room for the volume's snapshots too, and gets another place if it
-// cannot be built; see space.go.
+// cannot be built; see space.go. Placement also counts pod slots, memory, CPU and Service
+// addresses, so that it preempts no pod; see room.go.
 //
 // A replica that is to go is marked (leaving), loses its vote by its target, and
 // only then its pod, its Service and its extent; see membership.go. The mark is in
 // the object that holds the record, which gives no marked replica a vote: so what
 // was seen without a vote once, in however old a copy, never has one again. Its
 // extent stays while the volume is damaged or does not serve (lastcopy.go).
+//
+// The target follows its pod (follow.go). A replica moves on request, for locality or to rebalance
+// a pool (relocate.go). With locality strict it never leaves its node (strict.go).
 //
 // # Restored, edited and abandoned objects
 //
@@ -65,11 +69,18 @@
 // Each node with data also has a drain guard, which holds the drain while a replica has no pod
 // or no budget, and while an extent waits for its adoption (nodeguard.go).
 //
+// # Sleep
+//
+// A healthy volume that nothing needs has no pods. sleep.go has the phases, needs.go the reasons to
+// be awake, and asleep.go what the operator does meanwhile in place of a target.
+//
+// # Fields and Secrets
+//
 // The operator's own fields are the finalizer, status.replicas[] id, node, pool,
 // zone, address, leaving and releasing, the first status.voters,
 // status.nextReplica, status.target.address and zone, and the conditions Placed, PodsReady, Drainable and Deleting; of what the target writes it
 // touches only state and Serving, and only when the target that wrote them is
-// gone. It also writes status.provisioning, status.target.keys, the conditions Restored,
+// gone. While the volume sleeps it writes the replicas' states and Healthy too. It also writes status.sleep, status.provisioning, status.target.keys, the conditions Restored,
 // ExtentsListed and Reachable, and the whole record when it adopts extents. It keeps the
 // places of the replicas in an annotation, for backups without status (lastknown.go).
 //
@@ -77,7 +88,8 @@
 // and deleted with the Volume; see keys.go. Each volume also has a Secret with the key that its
 // target and replicas authenticate with; see peers.go.
 //
-// Concurrency: one pass for each Volume at a time, by controller-runtime.
+// Concurrency: one pass for each Volume at a time, by controller-runtime. Passes of different
+// Volumes run together, except while they take room or a turn to be updated (allot.go).
 package volume
 
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch;update;patch;delete
@@ -86,6 +98,8 @@ package volume
 // +kubebuilder:rbac:groups=cask.storage,resources=storagepools,verbs=get;list;watch
 // +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list;watch
+// +kubebuilder:rbac:groups="",resources=pods,verbs=list
+// +kubebuilder:rbac:groups=networking.k8s.io,resources=servicecidrs;ipaddresses,verbs=list
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=get
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get;list
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=volumeattachments,verbs=get;list;watch

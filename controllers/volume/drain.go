@@ -39,6 +39,7 @@ const (
 	awaitSync               // until others are in sync
 	awaitCordon             // until the node has been cordoned for long enough
 	awaitRepair             // until the damage is repaired
+	awaitWake               // until the volume has woken
 	replace                 // a replacement is made on another node
 )
 
@@ -83,6 +84,10 @@ func (p *pass) drains() []drain {
 	for _, r := range p.uncoveredFirst() {
 		n := p.node(r.Node)
 		if n == nil || !beingEmptied(n) || !p.holdsData(r) {
+			continue
+		}
+		if p.want.Asleep() {
+			all = append(all, drain{r.ID, p.sleepingDrainStep(r)})
 			continue
 		}
 		s := p.emptied(v, r, n).step()
@@ -140,7 +145,7 @@ func (p *pass) emptied(v *v1alpha1.Volume, r v1alpha1.VolumeReplica, n *corev1.N
 	return emptied{
 		Needed:    slices.Contains(members.Needed(v), r.ID),
 		Successor: r.Leaving == "" && members.Handover(&v.Status) && r.State != v1alpha1.ReplicaFailed && nodeReady(n) && p.scheduled(r),
-		Paused:    named(p.Volume, v1alpha1.AnnotationAllowPause, r.Node),
+		Paused:    p.acceptsPause(r.Node),
 		Waits:     !members.Writes(v),
 		Spare:     !p.damaged() && r.Leaving == "" && members.SurvivesWithout(v, r.ID),
 		Heard:     v.Status.Target.Node == r.Node && !members.RecoversWithout(v, r.ID),

@@ -68,7 +68,7 @@ func (s *simulation) fail(format string, args ...any) {
 	s.Helper()
 	st := s.s.Volume.Status
 	s.Fatalf("seed %d: %s\n%s\nvoters %v, replicas %+v\nconditions %+v\nbudget %+v", s.seed, fmt.Sprintf(format, args...),
-		strings.Join(s.log, "\n"), st.Voters, st.Replicas, st.Conditions, s.s.Budget.Spec)
+		strings.Join(s.log, "\n"), st.Voters, st.Replicas, st.Conditions, s.s.Budget)
 }
 
 // tick lets everyone act once; the operator until it has nothing to do.

@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
-	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/members"
 )
 
@@ -53,7 +52,7 @@ func (p *pass) guardPods() {
 // releasePods removes finalizerDrain from the pods of a Volume that no longer exists.
 func (r *Reconciler) releasePods(ctx context.Context, volume string) error {
 	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.InNamespace(r.Settings.Namespace), client.MatchingLabels(resources.VolumeLabels(volume))); err != nil {
+	if err := r.Client.List(ctx, &pods, client.InNamespace(r.Settings.Namespace), client.MatchingFields{indexVolume: volume}); err != nil {
 		return fmt.Errorf("volume %s: list pods: %w", volume, err)
 	}
 	for i := range pods.Items {

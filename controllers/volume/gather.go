@@ -11,7 +11,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
-	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/controllers/internal/uninstall"
 	"github.com/cask-storage/cask/internal/rules/pv"
 )
@@ -20,12 +19,16 @@ import (
 type State struct {
 	Now    time.Time
 	Volume *v1alpha1.Volume
-	Pools  []v1alpha1.StoragePool
-	Nodes  []corev1.Node
-	// Others are all Volumes, and Placing says that they were read afresh:
-	// only then may a place be chosen.
-	Others  []v1alpha1.Volume
+	// Pools and Nodes are the cache's own: read only.
+	Pools []v1alpha1.StoragePool
+	Nodes []corev1.Node
+	// Placing says that Room has every placement made so far: only then may a place be chosen.
 	Placing bool
+	Room    Room
+	// Others are Volumes whose space counts in addition to Room.
+	Others []v1alpha1.Volume
+	// ServiceRefusal is why the API server has refused a Service of the volume in the last pass.
+	ServiceRefusal string
 	// ClaimGone says that the volume's claim does not exist. It is gathered with Past.
 	ClaimGone bool
 	Past      Past
@@ -62,6 +65,8 @@ type State struct {
 	PV           *corev1.PersistentVolume
 	Snapshots    []string
 	Uninstalling bool
+
+	neighbors neighbors
 }
 
 // Snapshot is the former name of State.
@@ -81,8 +86,7 @@ func (g gatherer) gather(ctx context.Context, name string) (*State, error) {
 	if err := g.cache.Get(ctx, client.ObjectKey{Name: name}, s.Volume); err != nil {
 		return nil, err
 	}
-	s.Volume = s.Volume.DeepCopy()
-	for _, read := range []func(context.Context, *State) error{g.readNodesAndPools, g.readOwnedObjects, g.readCHAPSecret, g.readNodeKeys, g.readPeerSecret, g.readSource, g.readDeletionBlockers, g.readOtherVolumes, g.countUpdatingVolumes} {
+	for _, read := range []func(context.Context, *State) error{g.readNodesAndPools, g.readOwnedObjects, g.readCHAPSecret, g.readNodeKeys, g.readPeerSecret, g.readSource, g.readDeletionBlockers, g.readNeighbors} {
 		if err := read(ctx, s); err != nil {
 			return nil, fmt.Errorf("gather for volume %s: %w", name, err)
 		}
@@ -92,12 +96,12 @@ func (g gatherer) gather(ctx context.Context, name string) (*State, error) {
 
 func (g gatherer) readNodesAndPools(ctx context.Context, s *State) error {
 	var nodes corev1.NodeList
-	if err := g.cache.List(ctx, &nodes); err != nil {
+	if err := g.cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	s.Nodes = nodes.Items
 	var pools v1alpha1.StoragePoolList
-	if err := g.cache.List(ctx, &pools); err != nil {
+	if err := g.cache.List(ctx, &pools, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	s.Pools = pools.Items
@@ -105,7 +109,7 @@ func (g gatherer) readNodesAndPools(ctx context.Context, s *State) error {
 }
 
 func (g gatherer) readOwnedObjects(ctx context.Context, s *State) error {
-	mine := []client.ListOption{client.InNamespace(g.namespace), client.MatchingLabels(resources.VolumeLabels(s.Volume.Name))}
+	mine := []client.ListOption{client.InNamespace(g.namespace), client.MatchingFields{indexVolume: s.Volume.Name}}
 	var deployments appsv1.DeploymentList
 	var services corev1.ServiceList
 	var pods corev1.PodList
@@ -132,20 +136,6 @@ func (g gatherer) readOwnedObjects(ctx context.Context, s *State) error {
 	return g.readPast(ctx, s)
 }
 
-// readOtherVolumes reads all Volumes from the API server, because the cache may lack a placement
-// that was just made.
-func (g gatherer) readOtherVolumes(ctx context.Context, s *State) error {
-	if !s.needsPlacement() {
-		return nil
-	}
-	var all v1alpha1.VolumeList
-	if err := g.api.List(ctx, &all); err != nil {
-		return err
-	}
-	s.Others, s.Placing = all.Items, true
-	return nil
-}
-
 // needsPlacement reports whether a place may have to be chosen.
 func (s *State) needsPlacement() bool {
 	p := &pass{State: s, want: &s.Volume.Status}
@@ -161,8 +151,10 @@ func (s *State) needsPlacement() bool {
 	return keep < int(s.Volume.Spec.Replicas) || p.mover() != "" || s.replaces()
 }
 
+// readDeletionBlockers reads past the cache: data must not be deleted because a PersistentVolume or
+// a Snapshot is too new. Nothing blocks a deletion once extents are being released.
 func (g gatherer) readDeletionBlockers(ctx context.Context, s *State) error {
-	if s.Volume.DeletionTimestamp == nil {
+	if s.Volume.DeletionTimestamp == nil || s.Volume.Releasing() {
 		return nil
 	}
 	pvs, err := g.listPersistentVolumes(ctx, s.Volume.Name)

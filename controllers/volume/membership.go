@@ -25,7 +25,7 @@ const (
 	LeavingNodeLost = "NodeLost" // its node has been lost for spec.replaceAfter
 	LeavingDrained  = "Drained"  // its node is being emptied, and I/O needs it
 	LeavingDiskLost = "DiskLost" // its disk has been lost for spec.replaceAfter, or is declared lost
-	LeavingMoved    = "Moved"    // its place is evacuated, or because of spec.moveToPool
+	LeavingMoved    = "Moved"    // its place is evacuated, or because of spec.moveToPool or status.move
 )
 
 // reconcileMembers adjusts the number of replicas to the spec, and replaces those that are
@@ -34,8 +34,11 @@ func (p *pass) reconcileMembers() error {
 	p.updateZones()
 	p.pruneReplicas()
 	p.cancelDrainMoves()
+	if err := p.advanceMove(); err != nil {
+		return err
+	}
 	var keep, doomed, staying []string
-	why, mover := map[string]string{}, p.mover()
+	why, mover := map[string]string{}, p.activeMover()
 	for _, r := range p.want.Replicas {
 		if r.Leaving != "" || r.ID == mover {
 			continue
@@ -54,7 +57,7 @@ func (p *pass) reconcileMembers() error {
 	}
 	p.markLeaving(staying, doomed, why, len(staying)+added-want)
 	if mover != "" && p.countNodesInSync(keep) >= want {
-		p.markLeaving([]string{mover}, nil, map[string]string{mover: LeavingMoved}, 1)
+		p.retireMover(mover)
 	}
 	return p.reconcileDrains()
 }
@@ -170,6 +173,15 @@ func (p *pass) addReplicas(keep []string, n int) (added int, err error) {
 
 // chooseMore finds a place for one more replica.
 func (p *pass) chooseMore(keep []string) (Site, error) {
+	placed, err := p.chooseSites(p.demandOneMore(keep))
+	if err != nil {
+		return Site{}, err
+	}
+	return placed[0], nil
+}
+
+// demandOneMore describes a replica in addition to those in keep.
+func (p *pass) demandOneMore(keep []string) Demand {
 	d := p.buildDemand()
 	d.Replicas = 1
 	d.Avoid, d.Failed = map[string]bool{}, p.failedSites()
@@ -183,11 +195,7 @@ func (p *pass) chooseMore(keep []string) (Site, error) {
 			d.Avoid[r.Node] = true
 		}
 	}
-	placed, err := p.chooseSites(d)
-	if err != nil {
-		return Site{}, err
-	}
-	return placed[0], nil
+	return d
 }
 
 // place1 adds a replica at s to the status, and returns its ID.

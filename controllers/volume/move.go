@@ -10,6 +10,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/members"
+	"github.com/cask-storage/cask/internal/rules/moves"
 )
 
 // diskPatience is spec.replaceAfter for a disk, when the volume has none.
@@ -35,16 +36,40 @@ func (p *pass) diskLost(r v1alpha1.VolumeReplica) bool {
 }
 
 // mover returns the replica that should move now, or "". Unlike a lost replica, it stays until the
-// volume is complete without it, so a move never reduces redundancy. A move within a node finishes
-// first. Next is a replica that is not in sync, because it would delay the others.
+// volume is complete without it, so a move never reduces redundancy.
 func (p *pass) mover() string {
+	if p.want.Moving() {
+		return p.want.Move.Replica
+	}
+	return p.findMisplaced()
+}
+
+// activeMover is mover, but without a requested move that has not begun.
+func (p *pass) activeMover() string {
+	if p.want.Moving() && p.want.Move.Replacement == "" {
+		return p.findMisplaced()
+	}
+	return p.mover()
+}
+
+// retireMover lets the replica leave whose copy is complete.
+func (p *pass) retireMover(id string) {
+	p.markLeaving([]string{id}, nil, map[string]string{id: LeavingMoved}, 1)
+	if m := p.want.Move; p.want.Moving() && m.Replacement != "" {
+		m.Ended = new(metav1.NewTime(p.Now))
+	}
+}
+
+// findMisplaced returns the next replica that must leave its disk, node or pool, or "". A move
+// within a node finishes first. Next is a replica that is not in sync, because it would delay the
+// others.
+func (p *pass) findMisplaced() string {
 	var all []*v1alpha1.VolumeReplica
 	for _, r := range p.want.Replicas {
 		if r.Leaving == LeavingMoved && members.Votes(p.want, r) {
 			return ""
 		}
-		misplaced := p.poolOf(r).Evacuates(r.Node, r.Disk) || p.Volume.Spec.MoveToPool && r.Pool != cmp.Or(p.Volume.Spec.Pool, r.Pool)
-		if misplaced && r.Leaving == "" && p.lost(r) == "" {
+		if moves.IsMisplaced(p.Volume, r, p.poolOf(r)) && r.Leaving == "" && p.lost(r) == "" {
 			all = append(all, &r)
 		}
 	}

@@ -73,9 +73,9 @@ func (p *pass) releasesGuard(d drain, n *corev1.Node) bool {
 	return d.Step == letGo
 }
 
-// hasCurrentBudget reports whether the volume's budget exists and is as the operator wants it.
+// hasCurrentBudget reports whether the volume's budget exists, is as the operator wants it, and is to stay.
 func (p *pass) hasCurrentBudget() bool {
-	return p.Budget != nil && p.Budget.DeletionTimestamp == nil && resources.SameEssentialSpec(p.Budget, p.settings.Budget(p.Volume, p.evictions()))
+	return p.want.SleepPhase() != v1alpha1.PhaseFallingAsleep && p.Budget != nil && p.Budget.DeletionTimestamp == nil && resources.SameEssentialSpec(p.Budget, p.settings.Budget(p.Volume, p.evictions()))
 }
 
 // mayHaveExtentOn reports whether a node has an extent of a volume without replicas, or has not

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/repair"
@@ -28,8 +29,8 @@ type guardReconciler struct {
 	settings resources.Settings
 }
 
-func (r guardReconciler) register(mgr ctrl.Manager) error {
-	b := ctrl.NewControllerManagedBy(mgr).Named("drain-guard")
+func (r guardReconciler) register(mgr ctrl.Manager, indexes source.Source) error {
+	b := ctrl.NewControllerManagedBy(mgr).Named("drain-guard").WatchesRawSource(indexes)
 	for _, kind := range []client.Object{&corev1.Node{}, &v1alpha1.Volume{}, &v1alpha1.StoragePool{}, &corev1.Pod{}, &appsv1.Deployment{}, &policyv1.PodDisruptionBudget{}} {
 		b = b.Watches(kind, handler.EnqueueRequestsFromMapFunc(r.listAffected))
 	}
@@ -116,13 +117,16 @@ func (r guardReconciler) reconcileGuard(ctx context.Context, name string) error 
 func (r guardReconciler) readState(ctx context.Context, from client.Reader, name string) (guardState, error) {
 	var nodes corev1.NodeList
 	var pools v1alpha1.StoragePoolList
-	var volumes v1alpha1.VolumeList
-	for _, list := range []client.ObjectList{&nodes, &pools, &volumes} {
+	for _, list := range []client.ObjectList{&nodes, &pools} {
 		if err := from.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 			return guardState{}, fmt.Errorf("read %T: %w", list, err)
 		}
 	}
-	g := guardState{now: time.Now(), nodes: nodes.Items, pools: pools.Items, volumes: volumes.Items}
+	g := guardState{now: time.Now(), nodes: nodes.Items, pools: pools.Items}
+	var err error
+	if g.volumes, err = listVolumesNear(ctx, from, g.findGuarded(name)); err != nil {
+		return guardState{}, err
+	}
 	if n := g.findGuarded(name); n == nil || !beingEmptied(n) {
 		return g, nil
 	}
@@ -157,7 +161,7 @@ func (r guardReconciler) removeGuard(ctx context.Context, name string) error {
 	if len(existing) == 0 {
 		return nil
 	}
-	g, err := r.readState(ctx, r.api, name)
+	g, err := r.readState(ctx, unindexed{r.api}, name)
 	if err != nil {
 		return err
 	}

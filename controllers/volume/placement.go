@@ -19,6 +19,9 @@ const (
 	ReasonNoPoolMatches         = "NoPoolMatches"
 	ReasonMoreReplicasThanNodes = "MoreReplicasThanNodes"
 	ReasonInsufficientCapacity  = "InsufficientCapacity"
+	ReasonInsufficientResources = "InsufficientResources"
+	ReasonNoServiceAddresses    = "NoServiceAddresses"
+	ReasonServiceRefused        = "ServiceRefused"
 )
 
 // ExtentSize is what a replica of a volume of so many bytes takes of its pool.
@@ -32,6 +35,16 @@ type Site struct {
 	Unfit            string // why no replica may come here now; empty when one may
 	Away             bool   // Unfit is temporary: the node is in maintenance, or was lost
 	Coming           bool   // the node is new and about to report what it has
+	Short            string // what the node lacks for the pods, such as "pod slots"; empty when nothing
+}
+
+// usable is the size of the largest extent that can come here. A node that is short of something
+// is like a full one: it does not count as missing, so no volume begins without it.
+func (s Site) usable() int64 {
+	if s.Short != "" {
+		return -1
+	}
+	return s.Available
 }
 
 // Demand is what is to be placed.
@@ -46,6 +59,8 @@ type Demand struct {
 	Beside    []Site          // that have a replica already
 	Failed    []Site          // where a replica could not be built
 	Avoid     map[string]bool // nodes to take last
+	Node      string          // the only node to take, if not empty
+	Pool      string          // with Node: the only pool to take, if not empty
 }
 
 // Unplaced says why a volume has no place; nothing was decided then.
@@ -68,7 +83,7 @@ func Place(d Demand, sites []Site) ([]Site, error) {
 	if sumRoom(best).Extent(d.Replicas, d.Least) < d.Extent {
 		return nil, explainUnplaced(d, best)
 	}
-	fit := slices.DeleteFunc(slices.Clone(best), func(s Site) bool { return s.Unfit != "" || s.Available < d.Extent })
+	fit := slices.DeleteFunc(slices.Clone(best), func(s Site) bool { return s.Unfit != "" || s.usable() < d.Extent })
 	placed := slices.Clone(d.Beside)
 	for len(placed) < len(d.Beside)+d.Replicas && len(fit) > 0 {
 		next := slices.MinFunc(fit, func(a, b Site) int {
@@ -91,9 +106,9 @@ func sumRoom(best []Site) placement.Room {
 	for _, s := range best {
 		switch {
 		case s.Unfit == "":
-			r.Open = append(r.Open, s.Available)
+			r.Open = append(r.Open, s.usable())
 		case s.Away:
-			r.Away = append(r.Away, s.Available)
+			r.Away = append(r.Away, s.usable())
 		}
 	}
 	return r
@@ -176,6 +191,9 @@ func explainUnplaced(d Demand, best []Site) *Unplaced {
 		case s.Available < d.Extent:
 			eligible++
 			why = append(why, fmt.Sprintf("%s has %s left in pool %s", s.Node, formatSize(s.Available), s.Pool))
+		case s.Short != "":
+			eligible++
+			why = append(why, s.Node+" is short of "+s.Short)
 		default:
 			eligible++
 		}
@@ -196,9 +214,23 @@ func explainUnplaced(d Demand, best []Site) *Unplaced {
 			"volume %s needs %s, %d eligible%s; this is retried whenever a node changes: bring nodes back, add some to the pool or request fewer replicas",
 			d.Volume, needed, eligible, detail)}
 	}
+	if d.fitsInSpace(best) {
+		return &Unplaced{ReasonInsufficientResources, fmt.Sprintf(
+			"volume %s needs room for its pods on %s%s; no pod is preempted for a new replica: add nodes, remove pods or raise the nodes' maxPods",
+			d.Volume, numberOf(d.Replicas, "node"), detail)}
+	}
 	return &Unplaced{ReasonInsufficientCapacity, fmt.Sprintf(
 		"volume %s of %s needs %s on each of %s%s; add space, raise the pool's overcommitPercent or request a smaller volume",
 		d.Volume, d.Size, formatSize(d.Extent), numberOf(d.Replicas, "node"), detail)}
+}
+
+// fitsInSpace reports whether there would be a place if no node were short of anything else.
+func (d Demand) fitsInSpace(best []Site) bool {
+	best = slices.Clone(best)
+	for i := range best {
+		best[i].Short = ""
+	}
+	return sumRoom(best).Extent(d.Replicas, d.Least) >= d.Extent
 }
 
 func numberOf(n int, what string) string {

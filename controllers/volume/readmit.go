@@ -34,7 +34,7 @@ func (p *pass) readmitReplicas() {
 		p.again(patienceIO)
 		return
 	}
-	for _, r := range stranded {
+	for _, r := range slices.DeleteFunc(stranded, p.staysDrained) {
 		p.tolerateDrain(r, p.newest(v1alpha1.RoleReplica, r.ID))
 	}
 }

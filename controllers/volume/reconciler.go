@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -12,11 +14,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/record"
-	"k8s.io/utils/ptr"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -25,47 +29,67 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
+const (
+	// workers is how many volumes have a pass at the same time. A pass mostly waits for the API server.
+	workers = 8
+	// maxRetryDelay bounds the wait after passes that have failed.
+	maxRetryDelay = 30 * time.Second
+	// recheckSecrets is how often a volume that is awake has a pass at least, plus up to half of it. Secrets are
+	// not watched, because that takes the right to list them.
+	recheckSecrets = 2 * time.Minute
+)
+
 // Reconciler applies what Decide plans.
 type Reconciler struct {
 	Client   client.Client
 	API      client.Reader // past the cache
 	Events   record.EventRecorder
 	Settings resources.Settings
+
+	ledger          ledger
+	serviceRefusals sync.Map // by volume: State.ServiceRefusal
+
+	allotting sync.Mutex // see allot.go; taken before the ledger's lock
+	census    census
 }
 
 // SetupWithManager registers the reconciler and what wakes it.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	if err := (guardReconciler{r.Client, r.API, r.Settings}).register(mgr); err != nil {
+	indexes := newIndexSource(mgr.GetFieldIndexer())
+	if err := (guardReconciler{r.Client, r.API, r.Settings}).register(mgr, indexes); err != nil {
 		return err
 	}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("volume").
+		WithOptions(controller.Options{
+			MaxConcurrentReconciles: workers,
+			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, maxRetryDelay),
+		}).
 		For(&v1alpha1.Volume{}).
+		WatchesRawSource(indexes).
+		Watches(&v1alpha1.Volume{}, r.ledger.handleEvents()).
 		Watches(&appsv1.Deployment{}, handler.EnqueueRequestsFromMapFunc(volumeOfObject)).
 		Watches(&corev1.Service{}, handler.EnqueueRequestsFromMapFunc(volumeOfObject)).
 		Watches(&policyv1.PodDisruptionBudget{}, handler.EnqueueRequestsFromMapFunc(volumeOfObject)).
 		Watches(&storagev1.VolumeAttachment{}, handler.EnqueueRequestsFromMapFunc(volumeOfAttachment)).
 		Watches(&corev1.Pod{}, handler.EnqueueRequestsFromMapFunc(volumeOfPod)).
 		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(r.listCopies), builder.WithPredicates(accessChanges)).
+		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(sourceOfCopy)).
 		Watches(&v1alpha1.Snapshot{}, handler.EnqueueRequestsFromMapFunc(volumesOfSnapshot)).
-		Watches(&v1alpha1.StoragePool{}, handler.EnqueueRequestsFromMapFunc(r.listAffectedVolumes)).
-		Watches(&corev1.Node{}, handler.EnqueueRequestsFromMapFunc(r.listAffectedVolumes)).
+		Watches(&v1alpha1.StoragePool{}, handleChanges(r, findAffectedByPool)).
+		Watches(&corev1.Node{}, handleChanges(r, findAffectedByNode)).
 		Complete(r)
 }
 
 // volumesOfSnapshot are the copies that read from a Snapshot, and the Volume that has it, which
-// may wait until it has no more.
+// may have to wake, or wait until it has no more.
 func volumesOfSnapshot(_ context.Context, o client.Object) []reconcile.Request {
 	s, ok := o.(*v1alpha1.Snapshot)
 	if !ok {
 		return nil
 	}
-	names := s.Status.UsedBy
-	if s.DeletionTimestamp != nil {
-		names = append(slices.Clone(names), s.Spec.Volume)
-	}
 	var requests []reconcile.Request
-	for _, name := range names {
+	for _, name := range append(slices.Clone(s.Status.UsedBy), s.Spec.Volume) {
 		requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Name: name}})
 	}
 	return requests
@@ -79,86 +103,56 @@ func volumeOfPod(_ context.Context, pod client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: name}}}
 }
 
-// listAffectedVolumes returns the Volumes that a change of a pool or node may affect: those that
-// lack replicas, are being deleted, or have a target or replica there.
-func (r *Reconciler) listAffectedVolumes(ctx context.Context, changed client.Object) []reconcile.Request {
-	var volumes v1alpha1.VolumeList
-	if err := r.Client.List(ctx, &volumes); err != nil {
-		ctrl.LoggerFrom(ctx).Error(err, "list volumes")
-		return nil
-	}
-	unlisted := volumesWithUnlistedExtents(changed)
-	var requests []reconcile.Request
-	for _, v := range volumes.Items {
-		if missesReplicas(&v) || unlisted[v.Name] || v.DeletionTimestamp != nil || touches(&v, changed.GetName()) {
-			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Name: v.Name}})
-		}
-	}
-	return requests
-}
-
-// volumesWithUnlistedExtents names the Volumes of which a StoragePool reports such extents.
-func volumesWithUnlistedExtents(o client.Object) map[string]bool {
-	names := map[string]bool{}
-	if pool, ok := o.(*v1alpha1.StoragePool); ok {
-		for _, e := range pool.Status.Nodes {
-			for _, x := range ptr.Deref(e.Search, v1alpha1.ExtentSearch{}).Unlisted {
-				names[x.Volume] = true
-			}
-		}
-	}
-	return names
-}
-
-func touches(v *v1alpha1.Volume, nodeOrPool string) bool {
-	if v.Status.Target.Node == nodeOrPool {
-		return true
-	}
-	for _, r := range v.Status.Replicas {
-		if r.Node == nodeOrPool || r.Pool == nodeOrPool {
-			return true
-		}
-	}
-	return false
+func (r *Reconciler) newGatherer() gatherer {
+	return gatherer{cache: r.Client, api: r.API, namespace: r.Settings.Namespace}
 }
 
 // Reconcile is one pass over one Volume.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	g := gatherer{cache: r.Client, api: r.API, namespace: r.Settings.Namespace}
-	state, err := g.gather(ctx, req.Name)
+	state, err := r.newGatherer().gather(ctx, req.Name)
 	if apierrors.IsNotFound(err) {
+		r.serviceRefusals.Delete(req.Name)
 		return ctrl.Result{}, r.releasePods(ctx, req.Name)
 	}
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	plan, err := Decide(state, r.Settings)
-	if err != nil {
-		return ctrl.Result{}, err
+	if refusal, ok := r.serviceRefusals.Load(req.Name); ok {
+		state.ServiceRefusal, _ = refusal.(string)
 	}
-	if err := r.apply(ctx, state.Volume, plan); err != nil {
-		if apierrors.IsConflict(err) { // decided on an old state: again
-			return ctrl.Result{RequeueAfter: retryConflict}, nil
-		}
+	plan, err := r.decideAndRecord(ctx, state)
+	if err == nil {
+		err = r.apply(ctx, state.Volume, plan)
+	}
+	if apierrors.IsConflict(err) { // decided on an old state: again
+		return ctrl.Result{RequeueAfter: retryConflict}, nil
+	}
+	if err != nil {
 		return ctrl.Result{}, fmt.Errorf("volume %s: %w", req.Name, err)
 	}
-	return ctrl.Result{RequeueAfter: plan.Again}, nil
+	again := plan.Again
+	if recheck := wait.Jitter(recheckSecrets, 0.5); !state.Volume.Status.Asleep() && (again == 0 || recheck < again) {
+		again = recheck
+	}
+	return ctrl.Result{RequeueAfter: again}, nil
 }
 
+// recordStatus writes the status of a plan, and gives v the new version.
+func (r *Reconciler) recordStatus(ctx context.Context, v *v1alpha1.Volume, plan Plan) error {
+	if plan.Status == nil {
+		return nil
+	}
+	next := v.DeepCopy()
+	next.Status = *plan.Status
+	if err := r.Client.Status().Update(ctx, next); err != nil {
+		return fmt.Errorf("record status: %w", err)
+	}
+	v.ResourceVersion = next.ResourceVersion
+	return nil
+}
+
+// apply carries out a plan whose status is recorded.
 func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) error {
-	if plan.Status != nil {
-		next := v.DeepCopy()
-		next.Status = *plan.Status
-		if err := r.Client.Status().Update(ctx, next); err != nil {
-			return fmt.Errorf("record status: %w", client.IgnoreNotFound(err))
-		}
-		v.ResourceVersion = next.ResourceVersion
-	}
-	if plan.Turn {
-		if err := r.waitForCachedTurn(ctx, v.Name); err != nil {
-			return fmt.Errorf("see the turn to be updated: %w", err)
-		}
-	}
 	for _, e := range plan.Events { // after they have become true
 		kind := corev1.EventTypeNormal
 		if e.Warning {
@@ -166,7 +160,7 @@ func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) e
 		}
 		r.Events.Event(v, kind, e.Reason, e.Message)
 	}
-	if err := r.applyObjects(ctx, plan); err != nil {
+	if err := r.applyObjects(ctx, v, plan); err != nil {
 		return err
 	}
 	if err := r.applyRepairs(ctx, v, plan); err != nil {
@@ -181,9 +175,13 @@ func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) e
 	return r.setFinalizer(ctx, v, *plan.Finalize)
 }
 
-func (r *Reconciler) applyObjects(ctx context.Context, plan Plan) error {
+func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan Plan) error {
+	r.serviceRefusals.Delete(v.Name)
 	for _, o := range plan.Create {
 		if err := r.create(ctx, o, plan); err != nil && !apierrors.IsAlreadyExists(err) {
+			if isService(o) && (apierrors.IsForbidden(err) || apierrors.IsInternalError(err)) { // a quota, a full range
+				r.serviceRefusals.Store(v.Name, err.Error())
+			}
 			return fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
 		}
 	}
@@ -192,12 +190,19 @@ func (r *Reconciler) applyObjects(ctx context.Context, plan Plan) error {
 			return fmt.Errorf("update %T %s: %w", o, o.GetName(), err)
 		}
 	}
-	for _, o := range plan.Delete {
+	if err := r.deleteAll(ctx, plan.Delete, metav1.DeletePropagationBackground); err != nil {
+		return err
+	}
+	return r.deleteAll(ctx, plan.stop, metav1.DeletePropagationForeground)
+}
+
+func (r *Reconciler) deleteAll(ctx context.Context, objects []client.Object, policy metav1.DeletionPropagation) error {
+	for _, o := range objects {
 		same := client.Preconditions{UID: new(o.GetUID())}
 		if _, isVolume := o.(*v1alpha1.Volume); isVolume { // not if it has been attached since
 			same.ResourceVersion = new(o.GetResourceVersion())
 		}
-		err := r.Client.Delete(ctx, o, same, client.PropagationPolicy(metav1.DeletePropagationBackground))
+		err := r.Client.Delete(ctx, o, same, client.PropagationPolicy(policy))
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("delete %T %s: %w", o, o.GetName(), err)
 		}

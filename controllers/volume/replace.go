@@ -100,6 +100,8 @@ func (p *pass) replaceHeldReplica(d drain) (*Unplaced, error) {
 func (p *pass) explainHold(r *v1alpha1.VolumeReplica, s step, refused *Unplaced) (reason, message string) {
 	which := fmt.Sprintf("replica %s on %s", r.ID, r.Node)
 	switch {
+	case p.Volume.PinnedNode() == r.Node && (refused != nil || s == awaitCordon):
+		return p.explainPinnedHold(r)
 	case refused != nil:
 		return v1alpha1.ReasonNoRoom, fmt.Sprintf("the volume needs %s, and no other node can take it: %s%s", which, refused.Message, p.acceptPause(r.Node))
 	case p.keepsExtent(*r):
@@ -108,6 +110,8 @@ func (p *pass) explainHold(r *v1alpha1.VolumeReplica, s step, refused *Unplaced)
 			reason = reasonDamaged
 		}
 		return reason, which + " has left, but its extent may have the last copy of some data; " + members.AdviseOnLastCopy(p.Volume, *r)
+	case s == awaitWake:
+		return reasonAsleep, fmt.Sprintf("the volume needs %s, and wakes in its turn to move it%s", which, p.acceptPause(r.Node))
 	case s == awaitIO:
 		return reasonIOWaits, fmt.Sprintf("I/O is suspended and may need %s to continue%s", which, p.acceptPause(r.Node))
 	case s == awaitRepair:

@@ -92,7 +92,7 @@ func (p *pass) listSites(pools []v1alpha1.StoragePool) ([]Site, error) {
 const reportTime = time.Minute
 
 func (p *pass) siteOf(pool *v1alpha1.StoragePool, n *corev1.Node) Site {
-	site := Site{Node: n.Name, Pool: pool.Name, Zone: n.Labels[corev1.LabelTopologyZone]}
+	site := Site{Node: n.Name, Pool: pool.Name, Zone: n.Labels[corev1.LabelTopologyZone], Short: p.findShortage(n)}
 	closed := nodes.Closed(n, ptr.Deref(p.settings.Tolerating(*pool).VolumeTolerations, nil))
 	if closed != nil {
 		site.Unfit = closed.Message
@@ -126,7 +126,8 @@ func (p *pass) splitByDisk(pool *v1alpha1.StoragePool, node Site) (all []Site) {
 	for _, id := range ids {
 		if s, on := node, e.On(id); !pool.Evacuates(s.Node, id) {
 			s.Disk = id
-			s.Available = on.Available.Value() - max(0, placedOn(p.Others, s)-on.Promised.Value())
+			placed := p.Room.Space[Location{s.Node, s.Pool, id}] + placedOn(p.Others, s)
+			s.Available = on.Available.Value() - max(0, placed-on.Promised.Value())
 			all = append(all, s)
 		}
 	}

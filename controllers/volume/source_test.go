@@ -83,7 +83,7 @@ func TestSourceStaysCurrent(t *testing.T) {
 	if err := errors.Join(err, corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(first, clone, secret).Build()
+	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(first, clone, secret).WithIndex(first, indexConcern, listConcerns).Build()
 	woken := (&Reconciler{Client: api}).listCopies(t.Context(), first)
 	if !accessChanges.Update(event.UpdateEvent{ObjectOld: before, ObjectNew: first}) || len(woken) != 1 || woken[0].Name != "copy" {
 		t.Errorf("the copy is not woken: %v", woken)

@@ -5,7 +5,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -34,17 +33,5 @@ var accessChanges = predicate.Funcs{
 
 // listCopies returns the Volumes that still read from source.
 func (r *Reconciler) listCopies(ctx context.Context, source client.Object) []reconcile.Request {
-	var volumes v1alpha1.VolumeList
-	if err := r.Client.List(ctx, &volumes, client.UnsafeDisableDeepCopy); err != nil {
-		ctrl.LoggerFrom(ctx).Error(err, "list volumes")
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range volumes.Items {
-		v := &volumes.Items[i]
-		if v.Copying() && v.Status.Source != nil && v.Status.Source.Volume == source.GetName() {
-			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(v)})
-		}
-	}
-	return requests
+	return r.listRequests(ctx, affected{concerns: []string{concernSource(source.GetName())}})
 }

@@ -1,18 +1,14 @@
 package volume
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/resources"
@@ -92,8 +88,10 @@ func (p *pass) updateReplica(u *update, r v1alpha1.VolumeReplica, want *appsv1.D
 // updateTarget comes last, while the volume serves.
 func (p *pass) updateTarget(u *update) {
 	want := p.settings.Tolerating(p.poolsInUse()...).Target(p.Volume, p.Keys.Secret)
+	resources.MarkPlacedFor(want, p.Volume)
 	have, ok := p.Deployments[want.Name]
 	u.pods++
+	p.trackAttachment()
 	p.followHandover(&have, want)
 	switch {
 	case !ok:
@@ -106,6 +104,7 @@ func (p *pass) updateTarget(u *update) {
 		}
 	default:
 		u.busy = u.busy || !p.newestTargetServes(&have)
+		p.followPod(u, &have, want)
 	}
 }
 
@@ -197,31 +196,7 @@ func rolledOut(d *appsv1.Deployment) bool {
 	return d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas == 1 && d.Status.AvailableReplicas == 1
 }
 
-// countUpdatingVolumes counts the other volumes whose turn it is.
-func (g gatherer) countUpdatingVolumes(ctx context.Context, s *State) error {
-	var all v1alpha1.VolumeList
-	if err := g.cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
-		return err
-	}
-	for _, v := range all.Items { // read only: they are the cache's own
-		if v.Name != s.Volume.Name && v.DeletionTimestamp == nil && hasTurn(&v.Status) {
-			s.Updating++
-		}
-	}
-	return nil
-}
-
 func hasTurn(st *v1alpha1.VolumeStatus) bool {
 	c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionUpdated)
 	return c != nil && c.Reason == reasonUpdating
-}
-
-// waitForCachedTurn waits until the cache shows a volume's turn, so that the next volume counts
-// it.
-func (r *Reconciler) waitForCachedTurn(ctx context.Context, name string) error {
-	return wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, 10*time.Second, true, func(ctx context.Context) (bool, error) {
-		var v v1alpha1.Volume
-		err := r.Client.Get(ctx, client.ObjectKey{Name: name}, &v)
-		return apierrors.IsNotFound(err) || hasTurn(&v.Status), client.IgnoreNotFound(err)
-	})
 }

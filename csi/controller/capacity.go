@@ -11,6 +11,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/capability"
+	"github.com/cask-storage/cask/csi/identity"
 	"github.com/cask-storage/cask/internal/rules/placement"
 	"github.com/cask-storage/cask/internal/rules/settings"
 )
@@ -24,21 +25,40 @@ func (s *Server) GetCapacity(ctx context.Context, q *csi.GetCapacityRequest) (*c
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
+	pools, err := s.listPools(ctx, &spec)
+	if err != nil {
+		return nil, err
+	}
+	largest := largestVolume(pools, &spec, q.GetAccessibleTopology())
+	return &csi.GetCapacityResponse{AvailableCapacity: largest, MaximumVolumeSize: wrapperspb.Int64(largest), MinimumVolumeSize: wrapperspb.Int64(mib)}, nil
+}
+
+// listPools returns the pools that match a volume's poolSelector.
+func (s *Server) listPools(ctx context.Context, spec *v1alpha1.VolumeSpec) ([]v1alpha1.StoragePool, error) {
 	var pools v1alpha1.StoragePoolList
 	opts := []client.ListOption{}
 	if spec.PoolSelector != nil {
 		opts = append(opts, client.MatchingLabels(spec.PoolSelector.MatchLabels))
 	}
-	if err := s.opt.Client.List(ctx, &pools, opts...); err != nil {
-		return nil, fromAPI(err, "list storage pools")
-	}
-	largest := largestVolume(pools.Items, &spec)
-	return &csi.GetCapacityResponse{AvailableCapacity: largest, MaximumVolumeSize: wrapperspb.Int64(largest), MinimumVolumeSize: wrapperspb.Int64(mib)}, nil
+	err := s.opt.Client.List(ctx, &pools, opts...)
+	return pools.Items, fromAPI(err, "list storage pools")
 }
 
-// largestVolume follows the operator's own rules, and what the pools report.
-func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) int64 {
-	open, away := map[string]int64{}, map[string]int64{} // by node, in its best pool
+// largestVolume follows the operator's own rules, and what the pools report. Every node reaches
+// every volume, so the topology matters only with locality strict.
+func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec, at *csi.Topology) int64 {
+	open, away := roomByNode(pools, spec)
+	if value := at.GetSegments()[identity.TopologyKey]; value != "" && spec.Locality == v1alpha1.LocalityStrict {
+		maps.DeleteFunc(open, func(node string, _ int64) bool { return identity.TopologyValue(node) != value })
+		clear(away)
+	}
+	room := placement.Room{Open: slices.Collect(maps.Values(open)), Away: slices.Collect(maps.Values(away))}
+	return min(maxNewSize, placement.Volume(room.Extent(int(spec.Replicas), placement.Least(spec))))
+}
+
+// roomByNode returns the available bytes of each node in its best pool, as in placement.Room.
+func roomByNode(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) (open, away map[string]int64) {
+	open, away = map[string]int64{}, map[string]int64{}
 	for _, pool := range pools {
 		if spec.Pool != "" && pool.Name != spec.Pool || pool.DeletionTimestamp != nil {
 			continue
@@ -57,6 +77,5 @@ func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) int6
 		}
 	}
 	maps.DeleteFunc(away, func(node string, _ int64) bool { _, is := open[node]; return is })
-	room := placement.Room{Open: slices.Collect(maps.Values(open)), Away: slices.Collect(maps.Values(away))}
-	return min(maxNewSize, placement.Volume(room.Extent(int(spec.Replicas), placement.Least(spec))))
+	return open, away
 }

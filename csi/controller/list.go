@@ -77,7 +77,7 @@ func page[T any](all []T, q paged, name func(T) string) (part []T, next string, 
 }
 
 func described(v *v1alpha1.Volume) *csi.Volume {
-	return &csi.Volume{VolumeId: v.Name, CapacityBytes: v.CurrentSize()}
+	return &csi.Volume{VolumeId: v.Name, CapacityBytes: v.CurrentSize(), AccessibleTopology: topologyOf(v)}
 }
 
 // ControllerGetVolume tells one volume.

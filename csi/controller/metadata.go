@@ -77,6 +77,9 @@ func (m *metadata) list(ctx context.Context, l listing) error {
 	if err != nil {
 		return err
 	}
+	if err := m.s.keepAwake(ctx, &v); err != nil {
+		return err
+	}
 	changed, err := m.lister(ctx, &v)
 	if err == nil {
 		err = changed.Each(ctx, span, uint64(l.from), func(page block.Set) error { return l.sendPage(size, page) })

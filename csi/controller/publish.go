@@ -131,6 +131,9 @@ func free(v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) bool {
 
 // published waits for the target and describes the way to it.
 func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) (*csi.ControllerPublishVolumeResponse, error) {
+	if err := s.awaitAwake(ctx, v); err != nil {
+		return nil, err
+	}
 	err := s.until(ctx, s.opt.PublishTimeout, func(ctx context.Context) (bool, error) {
 		if free(v, own) {
 			return true, nil

@@ -78,6 +78,9 @@ func parseCreate(q *csi.CreateVolumeRequest) (wanted, error) {
 	}
 	w.spec = spec
 	w.spec.ReadOnly = q.GetVolumeContentSource() != nil && capability.Shared(q.GetVolumeCapabilities()[0])
+	if w.spec.ReadOnly && w.spec.Locality == v1alpha1.LocalityStrict {
+		w.spec.Locality = v1alpha1.LocalityNone // it is for several nodes
+	}
 	if err := allows(w.spec, q.GetVolumeCapabilities()...); err != nil {
 		return w, invalid("volume %s: %v", w.csiName, err)
 	}
@@ -173,7 +176,7 @@ func (w wanted) differs(v *v1alpha1.Volume) string {
 	}
 	want := settings.Of(w.spec)
 	for i, have := range settings.Of(v.Spec) {
-		if have.Name == ParamNodesProve && w.spec.Authentication == "" {
+		if have.Name == ParamNodesProve && w.spec.Authentication == "" || have.Name == "sleepAfter" && have.Value == "" {
 			continue // the volume may have been created by a release with another default
 		}
 		if have != want[i] {

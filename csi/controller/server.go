@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -96,6 +97,9 @@ func (s *Server) CreateVolume(ctx context.Context, q *csi.CreateVolumeRequest) (
 	if err := s.checkKeyNamespace(ctx, w); err != nil {
 		return nil, err
 	}
+	if err := s.pinToNode(ctx, q.GetAccessibilityRequirements(), &w); err != nil {
+		return nil, err
+	}
 	if err := s.source(ctx, q, &w); err != nil {
 		return nil, err
 	}
@@ -118,14 +122,15 @@ func (s *Server) CreateVolume(ctx context.Context, q *csi.CreateVolumeRequest) (
 	if v, err = s.placed(ctx, w); err != nil {
 		return nil, err
 	}
-	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Spec.Size.Value(), ContentSource: q.GetVolumeContentSource()}}, nil
+	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Spec.Size.Value(), ContentSource: q.GetVolumeContentSource(),
+		AccessibleTopology: topologyOf(v)}}, nil
 }
 
 // placed waits until the volume has places for enough replicas to begin with: the
 // operator records none before. The condition Placed waits for all.
 func (s *Server) placed(ctx context.Context, w wanted) (*v1alpha1.Volume, error) {
 	v := &v1alpha1.Volume{}
-	err := s.until(ctx, s.opt.PlacementTimeout, func(ctx context.Context) (bool, error) {
+	err := s.untilOperator(ctx, s.opt.PlacementTimeout, func(ctx context.Context) (bool, error) {
 		if err := s.get(ctx, w.name, v); err != nil {
 			return false, err
 		}
@@ -145,7 +150,7 @@ func (s *Server) placed(ctx context.Context, w wanted) (*v1alpha1.Volume, error)
 		return nil, status.Errorf(codes.Unavailable, "volume %s has not been processed by the operator for %v; "+
 			"see kubectl -n %s get pods and the log of cask-operator", w.name, s.opt.PlacementTimeout, s.opt.Namespace)
 	}
-	return nil, status.Errorf(codes.Unavailable, "volume %s is not placed yet: %s: %s", w.name, c.Reason, c.Message)
+	return nil, status.Errorf(unplacedCode(v), "volume %s is not placed yet: %s: %s", w.name, c.Reason, c.Message)
 }
 
 // claimGone says that the PVC which the volume was to be for is deleted.
@@ -206,7 +211,7 @@ func (s *Server) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeRequest) (
 
 func (s *Server) deleted(ctx context.Context, v *v1alpha1.Volume) (*csi.DeleteVolumeResponse, error) {
 	uid := v.UID
-	err := s.until(ctx, s.opt.DeleteTimeout, func(ctx context.Context) (bool, error) {
+	err := s.untilOperator(ctx, s.opt.DeleteTimeout, func(ctx context.Context) (bool, error) {
 		err := s.get(ctx, v.Name, v)
 		if status.Code(err) == codes.NotFound {
 			return true, nil
@@ -263,12 +268,24 @@ var errNotYet = errors.New("not yet")
 
 // until polls done for at most limit, or as long as ctx leaves time to answer.
 func (s *Server) until(ctx context.Context, limit time.Duration, done wait.ConditionWithContextFunc) error {
+	return poll(ctx, limit, func() time.Duration { return s.opt.PollInterval }, done)
+}
+
+// untilOperator is until for calls of which a hundred may wait at once, and for long: a full
+// cluster places nothing. They must not use up the requests that an attachment needs. So the pauses
+// begin short and grow.
+func (s *Server) untilOperator(ctx context.Context, limit time.Duration, done wait.ConditionWithContextFunc) error {
+	pauses := wait.Backoff{Duration: s.opt.PollInterval / 3, Factor: 1.5, Cap: 10 * s.opt.PollInterval, Steps: math.MaxInt32}
+	return poll(ctx, limit, pauses.DelayFunc(), done)
+}
+
+func poll(ctx context.Context, limit time.Duration, pauses wait.DelayFunc, done wait.ConditionWithContextFunc) error {
 	if at, ok := ctx.Deadline(); ok {
 		limit = min(limit, max(0, time.Until(at)-answerTime))
 	}
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := wait.PollUntilContextCancel(short, s.opt.PollInterval, true, func(context.Context) (bool, error) {
+	err := pauses.Until(short, true, true, func(context.Context) (bool, error) {
 		return done(ctx) // a call begun in time is let finish: its answer says more than "too late"
 	})
 	switch {

@@ -155,6 +155,14 @@ spec:
                   and with the suffix _in the credentials that the target presents to the initiators.
                 maxLength: 253
                 type: string
+              burst:
+                description: |-
+                  For how long the unused part of each limit is saved: 100ms (the default) to 1h. With
+                  maxIops 1000 and burst 10s, an idle volume can do 10000 operations at full speed.
+                type: string
+                x-kubernetes-validations:
+                - message: must be from 100ms to 1h; omit it for 100ms
+                  rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
               claim:
                 description: |-
                   PersistentVolumeClaim that the volume was created for, as <namespace>/<name>. Empty
@@ -216,6 +224,24 @@ spec:
                 - nvme
                 - iscsi
                 type: string
+              growAt:
+                description: |-
+                  How full the file system may get, by bytes or by inodes, before the claim grows: 50% to
+                  99%. Defaults to 80%. The claim's annotation cask.storage/grow-at overrides it.
+                maxLength: 32
+                type: string
+              growBy:
+                description: |-
+                  How much the claim grows in one step: a percentage of its capacity, or a size such as 5Gi.
+                  Defaults to 20%. The claim's annotation cask.storage/grow-by overrides it.
+                maxLength: 32
+                type: string
+              growTo:
+                description: |-
+                  Size up to which the claim grows automatically, such as 100Gi. When absent or off, it does
+                  not grow. The claim's annotation cask.storage/grow-to overrides it.
+                maxLength: 32
+                type: string
               initiators:
                 description: |-
                   iSCSI names of initiators that are not pods. They may log in while the volume is not
@@ -227,6 +253,82 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: set
+              locality:
+                description: |-
+                  What follows the pod that uses the volume. With target (the default), the target moves to
+                  the pod's node at attach. With replica, one replica follows too. With strict, the only
+                  replica and the pod stay on preferredNode. With none, nothing moves.
+                enum:
+                - none
+                - target
+                - replica
+                - strict
+                type: string
+              maxBps:
+                anyOf:
+                - type: integer
+                - type: string
+                description: |-
+                  Limit for reads and writes together, in bytes per second: 10M to 1Ti. Unlimited when absent
+                  or 0.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be from 10M (the least that a file system needs) to
+                    1Ti, or 0 for no limit
+                  rule: '[quantity(string(self))].all(q, q == quantity(''0'') || !q.isLessThan(quantity(''10M''))
+                    && !q.isGreaterThan(quantity(''1Ti'')))'
+              maxIops:
+                description: |-
+                  Limit for reads and writes together, in operations per second: 100 to 10000000. Unlimited
+                  when absent or 0.
+                format: int64
+                type: integer
+                x-kubernetes-validations:
+                - message: must be from 100 (the least that a file system needs) to
+                    10000000, or 0 for no limit
+                  rule: self == 0 || self >= 100 && self <= 10000000
+              maxReadBps:
+                anyOf:
+                - type: integer
+                - type: string
+                description: Limit for reads, with the same values as maxBps.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be from 10M (the least that a file system needs) to
+                    1Ti, or 0 for no limit
+                  rule: '[quantity(string(self))].all(q, q == quantity(''0'') || !q.isLessThan(quantity(''10M''))
+                    && !q.isGreaterThan(quantity(''1Ti'')))'
+              maxReadIops:
+                description: Limit for reads, with the same values as maxIops.
+                format: int64
+                type: integer
+                x-kubernetes-validations:
+                - message: must be from 100 (the least that a file system needs) to
+                    10000000, or 0 for no limit
+                  rule: self == 0 || self >= 100 && self <= 10000000
+              maxWriteBps:
+                anyOf:
+                - type: integer
+                - type: string
+                description: Limit for writes, with the same values as maxBps.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be from 10M (the least that a file system needs) to
+                    1Ti, or 0 for no limit
+                  rule: '[quantity(string(self))].all(q, q == quantity(''0'') || !q.isLessThan(quantity(''10M''))
+                    && !q.isGreaterThan(quantity(''1Ti'')))'
+              maxWriteIops:
+                description: Limit for writes and discards, with the same values as
+                  maxIops.
+                format: int64
+                type: integer
+                x-kubernetes-validations:
+                - message: must be from 100 (the least that a file system needs) to
+                    10000000, or 0 for no limit
+                  rule: self == 0 || self >= 100 && self <= 10000000
               minVoters:
                 description: |-
                   Minimum number of voting replicas. Below it, I/O is suspended instead of continuing
@@ -383,6 +485,16 @@ spec:
                     && (quantity(string(self)).isInteger() ? quantity(string(self)).asInteger()
                     % 1048576 == 0 : quantity(string(self)).compareTo(quantity(''1Ti''))
                     >= 0)'
+              sleepAfter:
+                description: |-
+                  How long the volume must be unused before it sleeps: it then has no pods until something
+                  needs it. When absent, the volume never sleeps. Volumes that are created for PVCs have 10m
+                  unless their StorageClass sets another value.
+                type: string
+                x-kubernetes-validations:
+                - message: sleepAfter must be at least 10s; omit it to keep the volume
+                    awake
+                  rule: duration(self) >= duration('10s')
               source:
                 description: |-
                   Snapshot that the volume is cloned or restored from. The volume can be used immediately,
@@ -453,6 +565,13 @@ spec:
                 attachment
               rule: 'has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment)
                 : !has(self.readers)'
+            - message: locality strict needs replicas 1 and a preferredNode
+              rule: '!has(self.locality) || self.locality != ''strict'' || self.replicas
+                == 1 && has(self.preferredNode) && size(self.preferredNode) > 0'
+            - message: 'locality cannot become strict: clone the claim into a StorageClass
+                with locality strict'
+              rule: '!has(self.locality) || self.locality != ''strict'' || has(oldSelf.locality)
+                && oldSelf.locality == ''strict'''
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,
@@ -552,6 +671,31 @@ spec:
               localZone:
                 description: Zone whose voters count at the level local.
                 type: string
+              locality:
+                description: Where the volume is used, or was used last. Written by
+                  the operator.
+                properties:
+                  attachment:
+                    description: ID of its attachment. Empty after the volume was
+                      detached.
+                    type: string
+                  failover:
+                    description: Whether the attachment replaced that of a lost node.
+                    type: boolean
+                  message:
+                    description: Why the target is not on the attached node. Empty
+                      when it is.
+                    type: string
+                  node:
+                    description: Name of the node.
+                    type: string
+                  since:
+                    description: When the volume was attached or detached.
+                    format: date-time
+                    type: string
+                required:
+                - node
+                type: object
               lostEpoch:
                 description: |-
                   Epoch of the last recovery that may have lost acknowledged writes that were not
@@ -560,6 +704,42 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              move:
+                description: The last request to move a replica, for locality or rebalancing,
+                  and its result.
+                properties:
+                  ended:
+                    description: When the move ended. Absent while it is in progress.
+                    format: date-time
+                    type: string
+                  failed:
+                    description: Why the move was given up.
+                    type: string
+                  node:
+                    description: Name of the node that it moves to.
+                    type: string
+                  pool:
+                    description: Name of the StoragePool that it moves to.
+                    type: string
+                  reason:
+                    description: 'Why it moves: Locality or Rebalance.'
+                    type: string
+                  replacement:
+                    description: ID of the new replica. Empty until the move begins.
+                    type: string
+                  replica:
+                    description: ID of the replica that moves.
+                    type: string
+                  requested:
+                    description: When the move was requested.
+                    format: date-time
+                    type: string
+                required:
+                - node
+                - pool
+                - reason
+                - replica
+                type: object
               nextReplica:
                 description: Number for the ID of the next replica.
                 format: int32
@@ -762,6 +942,10 @@ spec:
                 - snapshot
                 - uid
                 type: object
+              scrubbed:
+                description: When the last scrub ended that the volume was woken for.
+                format: date-time
+                type: string
               size:
                 anyOf:
                 - type: integer
@@ -770,6 +954,54 @@ spec:
                   every replica has space for it.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              sleep:
+                description: Whether the volume sleeps, or why it does not. Absent
+                  without spec.sleepAfter.
+                properties:
+                  drained:
+                    description: Cordoned nodes whose drain the volume has allowed
+                      while it was asleep.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: set
+                  generation:
+                    description: |-
+                      Generation of the Volume when that period began. Each attachment raises the generation, so
+                      it shows a use that the operator did not see.
+                    format: int64
+                    type: integer
+                  message:
+                    description: Explanation of the reason.
+                    type: string
+                  phase:
+                    description: Awake, FallingAsleep, Asleep or Waking.
+                    type: string
+                  reason:
+                    description: 'What keeps the volume awake. While it is asleep:
+                      what it will wake for when it has its turn.'
+                    type: string
+                  since:
+                    description: When the phase began.
+                    format: date-time
+                    type: string
+                  task:
+                    description: 'Work that the volume was woken for in its turn:
+                      Repair, Compare or Scrub.'
+                    type: string
+                  unusedSince:
+                    description: Start of the latest period in which the volume was
+                      not in use.
+                    format: date-time
+                    type: string
+                  unusedUntil:
+                    description: End of that period. Absent while it lasts.
+                    format: date-time
+                    type: string
+                required:
+                - phase
+                - since
+                type: object
               source:
                 description: Source of a clone or restored volume. Absent for a volume
                   that started empty.
@@ -812,7 +1044,7 @@ spec:
                 type: object
               state:
                 description: 'Summary of the conditions: Pending, Healthy, Degraded,
-                  Suspended or Deleting.'
+                  Suspended, Asleep or Deleting.'
                 type: string
               target:
                 description: |-

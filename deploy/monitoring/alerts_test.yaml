@@ -54,6 +54,25 @@ tests:
         summary: Not every replica of shop/data has a node (volume pvc-1).
         runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunplaced
 
+- name: claims that grow
+  interval: 1m
+  input_series:
+  - {series: 'cask_volume_info{volume="pvc-1", claim_namespace="shop", persistentvolumeclaim="data"}', values: '1x30'}
+  - {series: 'cask_volume_info{volume="pvc-2", claim_namespace="shop", persistentvolumeclaim="logs"}', values: '1x30'}
+  - {series: 'cask_volume_growth{volume="pvc-1", reason="Expanding"}', values: '1x4 stale'}
+  - {series: 'cask_volume_growth{volume="pvc-1", reason="ExpansionFailed"}', values: '_x5 1x25'}
+  - {series: 'cask_volume_growth{volume="pvc-2", reason="Expanding"}', values: '1x1 stale'}
+  - {series: 'cask_volume_growth{volume="pvc-2", reason="BelowThreshold"}', values: '_x2 1x28'}
+  alert_rule_test:
+  - {eval_time: 14m, alertname: CaskClaimCannotGrow, exp_alerts: []}
+  - eval_time: 16m
+    alertname: CaskClaimCannotGrow
+    exp_alerts:
+    - exp_labels: {severity: warning, volume: pvc-1, namespace: shop, claim: shop/data}
+      exp_annotations:
+        summary: shop/data should grow automatically, but cannot (volume pvc-1).
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskclaimcannotgrow
+
 - name: volumes that serve with every replica in sync
   interval: 1m
   input_series:

@@ -89,6 +89,17 @@ status:
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: default, finalizers: [kubernetes.io/pvc-protection], annotations: {volume.kubernetes.io/selected-node: lost}},
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, dataSource: {kind: PersistentVolumeClaim, name: first}}}
 ---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: expandable}, provisioner: csi.cask.storage, allowVolumeExpansion: true}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: provisioned, namespace: default, annotations: {volume.kubernetes.io/storage-provisioner: csi.cask.storage}},
+  spec: {storageClassName: expandable, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: annotated, namespace: default, annotations: {cask.storage/grow-to: 5Gi}},
+  spec: {storageClassName: expandable, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: foreign, namespace: default, annotations: {volume.kubernetes.io/storage-provisioner: other}},
+  spec: {storageClassName: expandable, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}
+---
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: ours}, spec: {attacher: csi.cask.storage, nodeName: lost, source: {persistentVolumeName: ours}}}
 ---
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: foreign}, spec: {attacher: other, nodeName: lost, source: {persistentVolumeName: foreign}}}

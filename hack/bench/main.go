@@ -7,7 +7,8 @@
 //
 // Every -bin names a directory with cask, cask-target and cask-replica; several
 // of them are compared. What is compared takes turns, case by case. All runs
-// under -work, which is removed at the end.
+// under -work, which is removed at the end. With -limits it measures I/O limits instead, and only
+// prints tables.
 //
 // # Output
 //
@@ -92,6 +93,7 @@ type options struct {
 	out      string
 	dir      string
 	database bool
+	limits   bool
 	longhorn string // directory of its programs
 }
 
@@ -111,6 +113,7 @@ func parse() (options, error) {
 	flag.Uint64Var(&o.record, "record", 0, "size of the volumes' records, bytes (default 8192)")
 	flag.BoolVar(&o.encrypt, "encrypt", false, "encrypt the connections between target and replicas")
 	flag.BoolVar(&o.database, "database", false, "measure transactions of PostgreSQL in place of requests (root)")
+	flag.BoolVar(&o.limits, "limits", false, "measure rates under I/O limits and a neighbour's latency, with the first of -bin, -replicas and -frontends")
 	flag.StringVar(&o.longhorn, "longhorn", "", "directory with longhorn, lh-tgtd and lh-tgtadm, to measure that too")
 	flag.DurationVar(&o.time, "time", 3*time.Second, "of each case")
 	flag.DurationVar(&o.idle, "idle", 0, "wait so long at the end, and print the memory of idle replicas")
@@ -167,6 +170,9 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(o.dir)
+	if o.limits {
+		return o.measureLimits(ctx)
+	}
 	if o.database {
 		go gotune.FitProcs(ctx, gotune.CPU) // ends with ctx; as in the process that attaches a volume on a node
 	}

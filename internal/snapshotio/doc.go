@@ -6,6 +6,9 @@
 // snapshot. The answer is Data, which is empty for zeroes, or Done with the reason. There is
 // one request at a time on a connection.
 //
+// A Read with replication.FlagBackground yields to the hosts of the server's volume. Other reads
+// are for the application of a clone, and do not.
+//
 // The CSI controller asks for changed blocks: replication.Changed, from the beginning of its
 // Extent on. The answer is Extents, whose Extent begins where the next page does.
 //

@@ -229,7 +229,8 @@ var errRefused = errors.New("snapshot not read")
 func (r *Reader) ask(ctx context.Context, c *peer.Conn, p []byte, off uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, patient)
 	defer cancel()
-	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Base: r.Location().Seq, Extent: block.Extent{Off: off, Len: uint64(len(p))}})
+	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Flags: readFlags(ctx), Base: r.Location().Seq,
+		Extent: block.Extent{Off: off, Len: uint64(len(p))}})
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,9 @@ type Server struct {
 	Changed volume.Lister
 	// Allocated lists what may not read as zeroes in a snapshot. If it is nil, Changed answers.
 	Allocated func(ctx context.Context, seq history.Seq, from uint64) (volume.Page, error)
-	Log       *slog.Logger
+	// Yield runs the answer to a read that no application waits for. If it is nil, none waits.
+	Yield func(ctx context.Context, answer func() error) error
+	Log   *slog.Logger
 
 	answers *semaphore.Weighted
 }
@@ -75,7 +77,7 @@ func (s Server) run(ctx context.Context, c *conn) {
 		if err := p.SetReadDeadline(time.Now().Add(idle)); err != nil {
 			return
 		}
-		if m, err := p.Receive(); err != nil || !valid(m) || s.reply(ctx, p, m) != nil {
+		if m, err := p.Receive(); err != nil || !valid(m) || s.replyInTurn(ctx, p, m) != nil {
 			return
 		}
 	}

@@ -79,6 +79,8 @@ type Request struct {
 	// Done is called exactly once with nil or an error of this package's
 	// classes.
 	Done func(*Request, error)
+	// Command is what the request is part of. It may be nil.
+	Command Command
 }
 
 // Geometry has the sizes of a device. It changes only when the device is resized.

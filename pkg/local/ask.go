@@ -16,7 +16,17 @@ var errUnknownRequest = errors.New("it does not know this request")
 
 // ask calls the target of the volume, and decodes what it answers.
 func (st State) ask(ctx context.Context, method, path string, out any) error {
-	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(st.Metrics, "/metrics")+path, nil)
+	return st.send(ctx, call{method: method, path: path}, out)
+}
+
+// call is a request to the target.
+type call struct {
+	method, path string
+	body         io.Reader // may be nil
+}
+
+func (st State) send(ctx context.Context, c call, out any) error {
+	r, err := http.NewRequestWithContext(ctx, c.method, strings.TrimSuffix(st.Metrics, "/metrics")+c.path, c.body)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,7 @@
 //
 // # Files
 //
-//	DIR/volume.json     what the volume is; made by the first Up; Resize changes the size
+//	DIR/volume.json     what the volume is; made by the first Up; Resize and SetLimits change it
 //	DIR/record.json     the target's authority (package target)
 //	DIR/keys/           what target and replicas prove to each other (package peer)
 //	DIR/rN/             the pool directory of replica rN (package ioc)
@@ -28,14 +28,15 @@ import (
 	"path/filepath"
 
 	"github.com/cask-storage/cask/internal/sys/atomicfile"
+	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/quorum"
 	"github.com/cask-storage/cask/pkg/replica"
 	"github.com/cask-storage/cask/pkg/target"
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
-// Spec is what the user asked for; after the first Up Size alone changes, by
-// Resize.
+// Spec is what the user asked for; after the first Up only Size and Limits change, by
+// Resize and SetLimits.
 type Spec struct {
 	Name        string       `json:"name"`
 	Size        uint64       `json:"size"` // bytes that the volume is to have
@@ -48,6 +49,7 @@ type Spec struct {
 	RecordSize  uint64       `json:"recordSize,omitempty"` // bytes; 0 is 8Ki
 	Frontend    string       `json:"frontend,omitempty"`   // nvme or iscsi; empty is nvme
 	Encrypt     bool         `json:"encrypt,omitempty"`    // the connections to replicas
+	Limits      block.Limits `json:"limits,omitzero"`
 	// Ports of the target, its probes and the replicas, chosen once so that
 	// hosts find the volume again.
 	Ports []int `json:"ports,omitempty"`
@@ -134,7 +136,7 @@ func (s Spec) check() error {
 		return fmt.Errorf("%d voters at least, of %d replicas: give 1 to %d, or leave it out", s.MinVoters, s.Replicas, s.Replicas)
 	}
 	_, err := quorum.LevelOf(string(s.Consistency), s.Zones)
-	return err
+	return cmp.Or(err, s.Limits.Check())
 }
 
 // zone is where replica i is said to be, the target being in zone 0.

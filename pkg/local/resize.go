@@ -81,17 +81,26 @@ func (st State) sizing(ctx context.Context, want uint64) (target.Sizing, error) 
 	return s, st.ask(ctx, http.MethodPost, fmt.Sprintf("/resize?size=%d", want), &s)
 }
 
+// lockSpec keeps others from changing volume.json until the file is closed.
+func lockSpec(dir string) (*os.File, error) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), d.Close())
+	}
+	return d, nil
+}
+
 // keepSize writes down what size the volume is to have, so that the next target
 // is told the same. It has now bytes.
 func keepSize(dir string, size, now uint64) error {
-	d, err := os.Open(dir)
+	lock, err := lockSpec(dir)
 	if err != nil {
 		return err
 	}
-	defer d.Close()
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX); err != nil { // others that resize
-		return fmt.Errorf("lock %s: %w", dir, err)
-	}
+	defer lock.Close()
 	s, err := readSpec(dir)
 	if err != nil {
 		return err

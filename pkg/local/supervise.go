@@ -122,11 +122,11 @@ func (s *supervisor) replica(i int) child {
 }
 
 func (s *supervisor) target() child {
-	size := s.spec.Size
+	size, limits := s.spec.Size, s.spec.Limits
 	if now, err := readSpec(s.Dir); err != nil {
-		s.Log.Warn("cannot read the volume's size; using the one before", "err", err)
+		s.Log.Warn("cannot read the volume's size and limits; using those of the start", "err", err)
 	} else {
-		size = now.Size
+		size, limits = now.Size, now.Limits
 	}
 	level := cmp.Or(s.spec.Zones, string(s.spec.Consistency))
 	args := []string{filepath.Join(s.Bin, "cask-target"), "--volume=" + s.spec.Name,
@@ -141,6 +141,9 @@ func (s *supervisor) target() child {
 	}
 	if s.spec.Zones != "" {
 		args = append(args, "--zone="+zone(0))
+	}
+	if len(limits.Rates()) > 0 {
+		args = append(args, "--limits="+string(encodeLimits(limits)))
 	}
 	return child{name: "target", args: slices.Concat(args, s.keyArgs(), s.Args), pid: &s.state.PIDs.Target, stop: stopTarget}
 }

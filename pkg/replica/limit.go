@@ -6,9 +6,8 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// MaxVolumeSize is the size of the largest volume, in bytes. Its replicas and its target fit into
-// their default memory limits, also with snapshots, or as a clone.
-const MaxVolumeSize uint64 = 64 << 40
+// MaxVolumeSize is store.MaxVolumeSize.
+const MaxVolumeSize uint64 = store.MaxVolumeSize
 
 // boundedStore is a store whose memory grows with its extent.
 type boundedStore interface {

@@ -3,8 +3,10 @@ package replica
 import (
 	"context"
 	"hash/fnv"
+	"sync/atomic"
 	"time"
 
+	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
 )
 
@@ -18,6 +20,25 @@ const (
 	scrubJitter = 4              // the random delay is at most 1/4 of Every
 	scrubFirst  = 10 * time.Hour // a replica without a scrub counts as scrubbed this long before the process started
 )
+
+// scrubFresh is how long a scrub answers a target's request for one.
+const scrubFresh = 7 * 24 * time.Hour
+
+// scrubRequest connects the pings of a target with the loop that scrubs.
+type scrubRequest struct {
+	asked atomic.Bool // by the last Ping
+	done  atomic.Bool // a scrub is fresh, and no damage waits for a repair or a report
+}
+
+// answer takes the flags of a Ping, and returns those of its Pong.
+func (r *scrubRequest) answer(flags uint8) uint8 {
+	asked := flags&replication.FlagScrub != 0
+	r.asked.Store(asked)
+	if asked && r.done.Load() {
+		return replication.FlagScrub
+	}
+	return 0
+}
 
 // due reports whether a scrub must start. Each replica adds its own fixed delay. So the
 // replicas of a volume, and the volumes of a node, start at different times.
@@ -68,10 +89,12 @@ func (s *Server) scrub(ctx context.Context) {
 			continue
 		}
 		s.checkStore()
+		fresh := true
 		if x := s.scrubber(); x != nil {
-			s.checkScrub(x, started)
+			fresh = s.checkScrub(x, started)
 		}
 		s.checkSnapshots(snapshots)
+		s.scrubs.done.Store(fresh && len(s.core.Damage()) == 0 && len(snapshots.unread) == 0)
 	}
 }
 
@@ -89,36 +112,41 @@ func (s *Server) checkStore() {
 	}
 }
 
-// checkScrub reports what x has found, and starts or pauses scrubs.
-func (s *Server) checkScrub(x store.Scrubber, started time.Time) {
+// checkScrub reports what x has found, and starts or pauses scrubs. It returns whether a target
+// has no scrub to wait for.
+func (s *Server) checkScrub(x store.Scrubber, started time.Time) (fresh bool) {
+	st, err := x.Scrubbing() // first, so that all findings of a scrub that has ended follow
+	if err != nil {
+		return false // the store is being closed
+	}
 	blocks, others, err := x.Rotten()
 	if err != nil {
-		return // the store is being closed
+		return false
 	}
 	s.core.Damaged(blocks)
 	if others > 0 {
 		s.log.Warn("blocks of metadata could not be read (see zdb); replace the replica if this does not end", "blocks", others)
 	}
-	st, err := x.Scrubbing()
-	if err != nil {
-		return
-	}
 	cfg := s.core.cfg
 	on := cfg.Scrub.Every > 0
-	if st.Running && st.Paused != on || !st.Running && !cfg.Scrub.due(cfg.Identity, st.Ended, started, time.Now()) {
-		return
+	fresh = !on || !st.Running && time.Since(st.Ended) < scrubFresh
+	due := cfg.Scrub.due(cfg.Identity, st.Ended, started, time.Now()) || s.scrubs.asked.Load() && !fresh
+	if st.Running && st.Paused == on || !st.Running && due {
+		s.switchScrub(x, st)
+		return !on
 	}
-	change := x.BeginScrub
-	if !on {
-		change = x.PauseScrub
+	return fresh
+}
+
+// switchScrub starts a scrub, or pauses it if scrubs are off.
+func (s *Server) switchScrub(x store.Scrubber, st store.ScrubStatus) {
+	change, text := x.BeginScrub, "scrub started"
+	if s.core.cfg.Scrub.Every <= 0 {
+		change, text = x.PauseScrub, "scrub paused"
 	}
 	if err := change(); err != nil {
 		s.log.Warn("cannot start or pause a scrub", "err", err)
 		return
-	}
-	text := "scrub paused"
-	if on {
-		text = "scrub started"
 	}
 	s.log.Info(text, "bytes", st.Total, "done", st.Done)
 }

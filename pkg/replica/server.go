@@ -42,6 +42,7 @@ type Server struct {
 	self  peer.Identity
 
 	waiting atomic.Int64 // messages that no worker has taken yet
+	scrubs  scrubRequest
 
 	conns *accept.Group[*conn]
 	last  ConnID // given in Group.Open, one at a time
@@ -229,7 +230,7 @@ func (s *Server) read(id ConnID, c *peer.Conn, in, out *queue) error {
 		}
 		if m.Type == replication.Ping && s.core.Current(id) && s.core.Err() == nil {
 			// A lease must not wait for a slow transaction group.
-			out.put(replication.Message{Type: replication.Pong, ID: m.ID})
+			out.put(replication.Message{Type: replication.Pong, ID: m.ID, Flags: s.scrubs.answer(m.Flags)})
 			continue
 		}
 		in.put(m)

@@ -197,12 +197,20 @@ const FlagKept = 2
 // replica may ignore it. In an Applied: all up to Seq is stable; it can come after a later one.
 const FlagStable = 1
 
+// FlagScrub in a Ping: scrub, unless a scrub has ended lately. In the Pong: one has, and what it
+// found is repaired. Releases up to v0.2.0 neither set nor read it.
+const FlagScrub = 1
+
 // FlagUrgent in a Turn: I/O waits for this rebuild.
 const FlagUrgent = 1
 
 // FlagAllocated in a Changed with Base 0: list only what the snapshot has data in or cannot read,
 // not what was freed. In the Extents: this is such a list. v0.2.0 ignores the flag and never sets it.
 const FlagAllocated = 0x80
+
+// FlagBackground in a Read of another volume's snapshot: no application waits for it. Older
+// targets ignore the flag and never set it.
+const FlagBackground = 0x80
 
 // FlagFrozen in a Read: of what was frozen.
 const FlagFrozen = 1

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/origin"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -26,8 +27,12 @@ type Settings struct {
 	Verify string
 	// VerifySoon asks for the first comparison soon after the start. Configure ignores it.
 	VerifySoon bool
+	// Scrub asks the replicas that have not been scrubbed lately to do that now.
+	Scrub bool
 	// Repair is the repair that is asked for and has not ended; zero: none is.
 	Repair volume.RepairRequest
+	// Limits are for the process that serves hosts. Configure ignores them.
+	Limits block.Limits
 }
 
 // Source is a snapshot of another volume.
@@ -50,8 +55,8 @@ func (s Source) Head() uint64 {
 
 // Equal reports whether two settings are the same.
 func (s Settings) Equal(o Settings) bool {
-	return s.Size == o.Size && s.Verify == o.Verify && s.VerifySoon == o.VerifySoon && s.Repair == o.Repair &&
-		s.Source == o.Source && s.Layout.Equal(o.Layout) && maps.Equal(s.Addresses, o.Addresses)
+	return s.Size == o.Size && s.Verify == o.Verify && s.VerifySoon == o.VerifySoon && s.Repair == o.Repair && s.Scrub == o.Scrub &&
+		s.Limits == o.Limits && s.Source == o.Source && s.Layout.Equal(o.Layout) && maps.Equal(s.Addresses, o.Addresses)
 }
 
 // Configure has the target bring the volume to new settings, step by step. The
@@ -66,6 +71,7 @@ func (t *Target) Configure(s Settings) {
 		t.connect(s.Addresses)
 		t.core.Verify(t.now(), s.Verify)
 		t.core.Repair(t.now(), s.Repair)
+		t.scrub.ask(s.Scrub)
 	})
 }
 

@@ -182,3 +182,18 @@ func TestScrubReportsDamagedSnapshot(t *testing.T) {
 	v.must(v.r[0].store.Load().BeginScrub())
 	v.awaitTrouble("UID one", true)
 }
+
+// A scrub that the target asks for ends only when what it has found is repaired.
+func TestScrubOnRequest(t *testing.T) {
+	t.Parallel()
+	v := newZFSVolume(t, 3)
+	v.damageRecord(v.r[1], v.write(block.Extent{Off: 1 << 20, Len: 8192}))
+	if v.tg.Status().Scrubbed {
+		t.Fatal("scrubbed without a request")
+	}
+	v.tg.post(func() { v.tg.scrub.ask(true) })
+	waittest.For(t, "the scrub ends", func() bool { return v.tg.Status().Scrubbed })
+	if r := v.tg.Status().Replicas[1]; r.Healed == 0 || r.Damaged > 0 {
+		t.Errorf("after the scrub: %+v", r)
+	}
+}

@@ -90,9 +90,13 @@ func (t *Target) awaitStart() {
 
 // Handler serves /healthz, /readyz (503 and the reason while not serving) and
 // /metrics.
-func (t *Target) Handler() http.Handler {
+func (t *Target) Handler() http.Handler { return t.HandlerWith() }
+
+// HandlerWith is Handler with more metrics.
+func (t *Target) HandlerWith(more ...prometheus.Collector) http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(t, version.Collector("target"))
+	reg.MustRegister(more...)
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

@@ -82,7 +82,8 @@ type Target struct {
 
 	reports  chan Status // the newest only
 	reported Status
-	exposure exposure    // by the loop
+	exposure exposure // by the loop
+	scrub    scrubRequest
 	stopErr  error       // by the loop
 	armed    volume.Time // by the loop
 	calls    sync.WaitGroup
@@ -238,6 +239,7 @@ func (t *Target) perform() {
 			if src := t.links[quorum.ReplicaID(a.Msg.Replica)]; a.Msg.Type == replication.Pull && src != nil {
 				a.Msg.Text = src.addr
 			}
+			t.scrub.mark(&a.Msg)
 			if l := t.links[a.To]; l != nil {
 				l.send(a.Conn, a.Msg)
 			}
@@ -287,6 +289,7 @@ func (t *Target) publish() {
 	core := t.core.Status()
 	s := statusOf(core)
 	s.Verified = t.verification(core.Verified)
+	s.Scrubbed = t.scrub.ended(core.Replicas)
 	s.Repaired = t.repairResult(core.Repaired)
 	s.Exposed = t.exposure.observe(t.now(), core.Exposed)
 	t.mu.Lock()
@@ -341,7 +344,10 @@ func (t *Target) reportOne(ctx context.Context, s Status) {
 
 // received hands a replica's message to the core.
 func (t *Target) received(id quorum.ReplicaID, conn uint64, m replication.Message) {
-	t.post(func() { t.core.Receive(t.now(), id, conn, m) })
+	t.post(func() {
+		t.scrub.hear(id, m.Type, m.Flags)
+		t.core.Receive(t.now(), id, conn, m)
+	})
 }
 
 func (t *Target) String() string { return fmt.Sprintf("target of volume %s", t.cfg.Volume.Volume) }

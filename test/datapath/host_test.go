@@ -22,6 +22,7 @@ func (v *testVolume) openDevice() {
 	if v.source != nil {
 		v.device = v.source.openClone(v.t.Context(), v.device)
 	}
+	v.limitDevice()
 }
 
 func (v *testVolume) submit(r *block.Request) <-chan error {
@@ -52,6 +53,7 @@ func mayRepeat(err error) bool {
 // replicas for a write quorum must run.
 func (v *testVolume) changeDuring(batch []change, fault func()) {
 	v.note("%s: %v", v.name, batch)
+	defer v.throttle()()
 	answers := make([]<-chan error, len(batch))
 	for i, c := range batch {
 		answers[i] = v.submit(c.buildRequest())

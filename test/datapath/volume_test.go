@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cask-storage/cask/internal/app/targetd/limit"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -53,6 +54,7 @@ type testVolume struct {
 
 	session history.Epoch
 	device  block.Device
+	limiter *limit.Limiter // nil: the device has none
 	load    workload
 	source  *cloneSource // nil: it is no clone
 

@@ -121,6 +121,18 @@ groups:
       summary: 'Not every replica of {{ $labels.claim }} has a node (volume {{ $labels.volume }}).'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunplaced
 
+  - alert: CaskClaimCannotGrow
+    expr: |
+      max by (volume) (cask_volume_growth{reason!="BelowThreshold"})
+      * on (volume) group_left (namespace, claim) cask:volume_claim:info
+      == 1
+    for: 15m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.claim }} should grow automatically, but cannot (volume {{ $labels.volume }}).'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskclaimcannotgrow
+
   - alert: CaskVolumeErrors
     expr: |
       sum by (volume) (increase(cask_volume_errors_total[10m]))

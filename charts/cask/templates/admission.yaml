@@ -28,7 +28,7 @@ spec:
     - name: oldReplicas
       expression: variables.oldStatus.?replicas.orValue([])
     - name: operatorConditions
-      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable']"
+      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable', 'Growable']"
   validations:
     {{- /* The pod is VOLUME-ctrl-SUFFIX. Kubernetes shortens a long name, but only in the suffix. */}}
     - expression: variables.pod.contains('-ctrl-') && variables.pod.substring(0, variables.pod.lastIndexOf('-ctrl-')) == variables.volume
@@ -47,9 +47,9 @@ spec:
     - expression: >-
         variables.resource != 'volumes' ||
         {{ include "cask.cel.keeps" (list "variables.status" "variables.oldStatus" "['nextReplica']") }} &&
-        {{ include "cask.cel.keepsOrDrops" (list "variables.status" "variables.oldStatus" "['provisioning']") }} &&
+        {{ include "cask.cel.keepsOrDrops" (list "variables.status" "variables.oldStatus" "['provisioning', 'sleep', 'locality', 'move']") }} &&
         variables.status.?target.?address.orValue('') == variables.oldStatus.?target.?address.orValue('')
-      message: a target may not write status.nextReplica, status.provisioning or status.target.address
+      message: a target may not write status.nextReplica, status.provisioning, status.sleep, status.locality, status.move or status.target.address
       reason: Forbidden
     {{- range $part, $fields := dict
       "target" (list "zone" "keys")
@@ -244,6 +244,38 @@ spec:
       reason: Forbidden
     - expression: variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
       message: the operator may create and delete only the snapshots of ProtectionPolicies, which have the label cask.storage/policy
+      reason: Forbidden
+---
+{{- /* The operator expands claims whose file systems fill up (internal/rules/growth). */}}
+{{ include "cask.policy" (list . "cask-confine-claims") }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {operations: [UPDATE], apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims]}
+  matchConditions:
+    - name: account
+      expression: {{ include "cask.cel.from" (list . "cask-operator") }}
+  variables:
+    {{- include "cask.policyVariables" . | nindent 4 }}
+    - name: claim
+      expression: dyn(object)
+    - name: old
+      expression: dyn(oldObject)
+  validations:
+    {{- /* CEL does not see the driver of a claim. One that was bound by hand has no provisioner. */}}
+    - expression: >-
+        variables.old.metadata.?annotations[?'volume.kubernetes.io/storage-provisioner'].orValue('') == 'csi.cask.storage' ||
+        variables.old.metadata.?annotations[?'cask.storage/grow-to'].hasValue()
+      message: the operator may expand only a claim that Cask has provisioned, or that has the annotation cask.storage/grow-to
+      reason: Forbidden
+    - expression: >-
+        {{ include "cask.cel.changesOnly" (list "variables.claim.metadata" "variables.old.metadata" "['managedFields', 'resourceVersion', 'generation']") }} &&
+        {{ include "cask.cel.changesOnly" (list "variables.claim.spec" "variables.old.spec" "['resources']") }} &&
+        {{ include "cask.cel.changesOnly" (list "variables.claim.spec.resources" "variables.old.spec.resources" "['requests']") }} &&
+        {{ include "cask.cel.changesOnly" (list "variables.claim.spec.resources.requests" "variables.old.spec.resources.requests" "['storage']") }} &&
+        !quantity(string(variables.claim.spec.resources.requests.storage)).isLessThan(quantity(string(variables.old.spec.resources.requests.storage)))
+      message: on a claim the operator may only raise spec.resources.requests.storage
       reason: Forbidden
 ---
 {{ include "cask.policy" (list . "cask-confine-csi-controller") }}

@@ -68,8 +68,24 @@ spec:
             - --feature-gates=Topology=true
             - --timeout=30s
             - --default-fstype=ext4
+            # The default of 5 requests per second would make claims wait for each other.
+            - --kube-api-qps=50
+            - --kube-api-burst=100
             {{- if $debug }}
             - --v=5
+            {{- end }}
+            {{- if (.Values.storageCapacity).enabled }}
+            - --enable-capacity=true
+            - --capacity-ownerref-level=2 # the Deployment, so that the objects outlive a pod
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             {{- end }}
           {{- include "cask.sidecarSettings" . | nindent 10 }}
           volumeMounts:

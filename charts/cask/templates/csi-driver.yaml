@@ -7,7 +7,7 @@ metadata:
 spec:
   attachRequired: true
   podInfoOnMount: false
-  storageCapacity: false
+  storageCapacity: {{ (.Values.storageCapacity).enabled | default false }}
   seLinuxMount: false
   fsGroupPolicy: File
   volumeLifecycleModes: [Persistent]

@@ -22,9 +22,11 @@ func TestAPI(t *testing.T) {
 	t.Run("volumes refused", func(t *testing.T) { volumesRefused(t, c) })
 	t.Run("volume changes refused", func(t *testing.T) { changesRefused(t, c) })
 	t.Run("a larger size is taken back", func(t *testing.T) { sizeTakenBack(t, c) })
+	t.Run("limits", func(t *testing.T) { patchLimits(t, c) })
 	t.Run("pools", func(t *testing.T) { pools(t, c) })
 	t.Run("pools refused", func(t *testing.T) { refusePoolSpecs(t, c) })
 	t.Run("rollback in use", func(t *testing.T) { refuseRollbackInUse(t, c) })
+	t.Run("strict locality", func(t *testing.T) { strictLocality(t, c) })
 	t.Run("released by server-side apply", func(t *testing.T) { releasedByApply(t, c) })
 	t.Run("repair request", func(t *testing.T) { repairRequest(t, c) })
 }

@@ -8,10 +8,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 const (
-	allKinds   = "claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade"
+	allKinds   = "claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves"
 	shortKinds = "snapshots,unprotected,adoption" // the others wait for grace periods, replace many nodes or have cheaper tests
 )
 
@@ -52,8 +54,21 @@ func (w *world) playRound(kind string) {
 	case "nodes":
 		w.operate(w.bounceOperator, w.toggleApp)
 		w.operate(w.replaceNode)
+	case "moves":
+		for range 3 {
+			w.operate(w.requestMove, w.requestMove, w.moveApp)
+			w.operate(background...)
+		}
 	case "upgrade":
 		w.operate(w.upgradeNodes)
+	case "sleep":
+		w.whileAsleep(func() {
+			w.operate(w.deleteObject, w.editObject, w.editVolume)
+			w.operate(w.protectAnyClaim, w.toggleApp, w.restoreCurrentBackup)
+			w.operate(func() {
+				w.replaceNodes(pick(w, corev1.TaintNodeUnschedulable, pick(w, removalTaints...)), slices.Clone(w.nodes))
+			})
+		})
 	case "objects":
 		for range 3 {
 			w.operate(w.deleteObject, w.editObject)

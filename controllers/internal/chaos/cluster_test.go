@@ -118,7 +118,7 @@ func (w *world) install() {
 		Spec: v1alpha1.StoragePoolSpec{Directory: poolDir, ReservePercent: ptr.To[int32](1)}}))
 	for n := 1; n <= 3; n++ {
 		w.must(w.api.Create(w.Context(), &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: className(n)},
-			Provisioner: v1alpha1.DriverName, Parameters: map[string]string{"replicas": fmt.Sprint(n)}}))
+			Provisioner: v1alpha1.DriverName, Parameters: map[string]string{"replicas": fmt.Sprint(n), "sleepAfter": "never"}}))
 	}
 }
 

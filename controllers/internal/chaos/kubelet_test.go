@@ -91,7 +91,7 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 		}
 	}
 	p.pod = pod
-	w.reportPod(pod, corev1.PodRunning, p.target == nil || p.target.serving)
+	w.reportPod(pod, corev1.PodRunning, p.target == nil || p.target.serving || p.target.standsBy())
 	return p
 }
 

@@ -114,6 +114,9 @@ func (w *world) newLeader(pod *corev1.Pod, p *process) *leader {
 
 // step does a target's next work. After an error the target exits, and the kubelet restarts it.
 func (l *leader) step(ctx context.Context) error {
+	if l.standsBy() {
+		return nil
+	}
 	settings, err := l.follow(ctx)
 	if err != nil {
 		return err

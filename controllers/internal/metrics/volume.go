@@ -44,14 +44,16 @@ func (w writer) volume(v *v1alpha1.Volume) {
 	}
 	w.gauge(descSpare, float64(spare(v)), v.Name)
 	w.conditions(v)
+	w.growth(v)
+	w.locality(v)
 	for _, r := range v.Status.Replicas {
 		w.gauge(descReplica, 1, v.Name, r.ID, r.Node, r.Pool, cmp.Or(r.State, v1alpha1.ReplicaUnknown))
 	}
 }
 
-// spare is less than members.Spare while nothing serves: that counts replicas only.
+// spare is less than members.Spare while nothing serves that should: that counts replicas only.
 func spare(v *v1alpha1.Volume) int {
-	if !members.Writes(v) {
+	if !members.Writes(v) && !v.Status.Asleep() {
 		return -1
 	}
 	return members.Spare(v)

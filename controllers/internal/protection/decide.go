@@ -25,6 +25,8 @@ type claim struct {
 	created time.Time
 	unfit   string // why it can have no snapshot
 	short   string // a pool of its volume that runs short of space
+	// The latest period in which its volume was unused for long enough to sleep; zero if there was none.
+	unusedSince, unusedUntil time.Time
 }
 
 // snapshot is a VolumeSnapshot or a VolumeGroupSnapshot of the policy.
@@ -149,7 +151,12 @@ func (p *pass) planSeries(claims []claim, shots []snapshot) {
 		if st.LastGoodAt != nil {
 			since = st.LastGoodAt.Time
 		}
-		st.Next, st.Late = &metav1.Time{Time: next}, p.now.After(p.schedule.after(p.schedule.after(since)))
+		if until := p.unchangedUntil(c); until.After(since) {
+			since = until
+		}
+		if st.Late = p.now.After(p.schedule.after(p.schedule.after(since))); !next.IsZero() {
+			st.Next = &metav1.Time{Time: next}
+		}
 		if st.Late {
 			p.addCondition(v1alpha1.ConditionProtected, metav1.ConditionFalse, "Late",
 				fmt.Sprintf("claim %s has had no good snapshot since %s: %s", c.name, since.UTC().Format(time.RFC3339), cmp.Or(whyNot, "one is requested")))
@@ -163,7 +170,19 @@ func (p *pass) protectedSince(c claim) time.Time {
 	return slices.MaxFunc([]time.Time{c.created, p.policy.CreationTimestamp.Time}, time.Time.Compare)
 }
 
-// requestIfDue asks for a snapshot if one is due.
+// clockMargin covers the difference between the clocks of the operator and the API server.
+const clockMargin = time.Minute
+
+// unchangedUntil returns the time up to which a claim is known to have had the content of its last
+// good snapshot, or zero.
+func (p *pass) unchangedUntil(c claim) time.Time {
+	if x := p.lastGood(c.name); x != nil && x.at.Sub(c.unusedSince) >= clockMargin {
+		return c.unusedUntil
+	}
+	return time.Time{}
+}
+
+// requestIfDue asks for a snapshot if one is due. next is zero while no claim can have changed.
 func (p *pass) requestIfDue(claims []claim, shots []snapshot) (next time.Time, whyNot string) {
 	last := snapshot{at: p.protectedSince(claims[0]), ready: true}
 	if len(shots) > 0 {
@@ -185,6 +204,8 @@ func (p *pass) requestIfDue(claims []claim, shots []snapshot) (next time.Time, w
 			return next, whyNot
 		}
 		p.delete = append(p.delete, last.name)
+	} else if !slices.ContainsFunc(claims, func(c claim) bool { return p.unchangedUntil(c).Before(p.now) }) {
+		return time.Time{}, ""
 	} else if next.After(p.now) {
 		p.requeueAfter = min(p.requeueAfter, next.Sub(p.now))
 		return next, ""

@@ -28,6 +28,14 @@ func hourly() state {
 	return f
 }
 
+// unusedA has claim a unused between two times, counted from noon. The second one is now.
+func unusedA(since, until time.Duration) func(*state) {
+	return func(f *state) {
+		f.now = noon.Add(until)
+		f.claims[0].unusedSince, f.claims[0].unusedUntil = noon.Add(since), f.now
+	}
+}
+
 func TestDecide(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*state)
@@ -36,6 +44,10 @@ func TestDecide(t *testing.T) {
 		"nothing is due":  {func(*state) {}, "[] [] OnSchedule"},
 		"due":             {func(f *state) { f.now = noon.Add(time.Hour) }, "[[a] [b]] [] OnSchedule"},
 		"missed for days": {func(f *state) { f.now = noon.AddDate(0, 0, 9) }, "[[a] [b]] [] Late"},
+		"a sleeps":        {unusedA(-time.Hour, 9*day), "[[b]] [] Late"},
+		"a, alone":        {func(f *state) { unusedA(-time.Hour, 9*day)(f); f.claims = f.claims[:1] }, "[] [] OnSchedule"},
+		"a has woken":     {func(f *state) { unusedA(-time.Hour, 9*day)(f); f.claims, f.now = f.claims[:1], f.now.Add(time.Minute) }, "[[a]] [] OnSchedule"},
+		"a was used last": {func(f *state) { unusedA(time.Minute, 9*day)(f); f.claims = f.claims[:1] }, "[[a]] [] Late"},
 		"new":             {func(f *state) { f.snapshots, f.policy.CreationTimestamp.Time = nil, f.now }, "[] [] OnSchedule"},
 		"too many":        {func(f *state) { f.policy.Spec.Keep.Last = 2 }, "[] [a10 b10] OnSchedule"},
 		"keeps none":      {func(f *state) { f.policy.Spec.Keep.Last = 0 }, "[] [a11 a10 b11 b10] OnSchedule"},

@@ -9,6 +9,7 @@
 //	--------------------------------------  -----------------------------------------------
 //	a scheduled time has passed             one snapshot is requested, however many have passed
 //	... and the last one is not ready       it gets 15 minutes; then it is replaced
+//	... and the volumes sleep, unchanged    none is requested, and the claims are not late
 //	no rule keeps a good snapshot           it is deleted; those that are not ready never count
 //	an overcommitted pool runs short        the policy's oldest one there goes, one each minute
 //	it is the last good one of a volume     it always stays

@@ -92,7 +92,7 @@ func takenAt(p *v1alpha1.ProtectionPolicy, x snapshot) time.Time {
 	return named
 }
 
-func (r *Reconciler) listClaims(ctx context.Context, p *v1alpha1.ProtectionPolicy) ([]claim, error) {
+func (r *Reconciler) listClaims(ctx context.Context, p *v1alpha1.ProtectionPolicy, now time.Time) ([]claim, error) {
 	selector, err := metav1.LabelSelectorAsSelector(&p.Spec.Selector)
 	if err != nil {
 		return nil, fmt.Errorf("correct the selector: %w", err)
@@ -108,6 +108,9 @@ func (r *Reconciler) listClaims(ctx context.Context, p *v1alpha1.ProtectionPolic
 			c.unfit = "has no volume of Cask: " + err.Error()
 		} else {
 			c.volume, c.short = v.Name, r.findShortPool(ctx, v)
+			if since, until, ok := v.UnusedPeriod(now); ok {
+				c.unusedSince, c.unusedUntil = since, until
+			}
 		}
 		claims = append(claims, c)
 	}

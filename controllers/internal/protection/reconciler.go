@@ -37,7 +37,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	f := state{now: time.Now(), policy: policy}
-	if f.claims, f.problem = r.listClaims(ctx, policy); f.problem == nil {
+	if f.claims, f.problem = r.listClaims(ctx, policy, f.now); f.problem == nil {
 		f.snapshots, f.problem = r.listSnapshots(ctx, policy)
 	}
 	todo := decide(f)

@@ -81,8 +81,8 @@ func DefaultSettings() Settings {
 		VolumePriority: PriorityCritical,
 		NodePriority:   PriorityCritical,
 		UpdatesAtOnce:  10,
-		ReplicaLimits:  Limits{CPU: q("50m"), Memory: q("256Mi"), MemoryLimit: q("512Mi"), WorkingShare: 75},
-		TargetLimits:   Limits{CPU: q("50m"), Memory: q("64Mi"), MemoryLimit: q("256Mi"), WorkingShare: 80},
+		ReplicaLimits:  Limits{CPU: q("10m"), Memory: q("64Mi"), MemoryLimit: q("512Mi"), WorkingShare: 75},
+		TargetLimits:   Limits{CPU: q("10m"), Memory: q("32Mi"), MemoryLimit: q("256Mi"), WorkingShare: 80},
 		IOCLimits:      Limits{CPU: q("20m"), Memory: q("32Mi"), MemoryLimit: q("128Mi"), WorkingShare: 80},
 	}
 }

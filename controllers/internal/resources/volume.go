@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/sys/probes"
 	"github.com/cask-storage/cask/pkg/nvme/dhchap"
 )
 
@@ -162,10 +164,18 @@ func (s Settings) targetContainer(v *v1alpha1.Volume) corev1.Container {
 		Ports:           []corev1.ContainerPort{port(frontendName(v), int32(v.FrontendPort())), port("health", v1alpha1.PortHealth), port("snapshots", v1alpha1.PortSnapshots)},
 		Resources:       s.TargetLimits.requirements(),
 		LivenessProbe:   probe("/healthz", 10, 6),
-		ReadinessProbe:  probe("/readyz", 1, 4), // hosts reach a new target only after a probe
+		ReadinessProbe:  targetReadiness(),
 		SecurityContext: unprivilegedContainer(),
 		VolumeMounts:    mounts,
 	}
+}
+
+// targetReadiness has the shortest period, because hosts reach a target only after a probe. A
+// target that stays ready delays its answers, and so is probed far less often.
+func targetReadiness() *corev1.Probe {
+	p := probe("/readyz?"+probes.HeldParameter, 1, 4)
+	p.TimeoutSeconds += int32(probes.HoldTime / time.Second)
+	return p
 }
 
 // Where a target finds what initiators have to prove.

@@ -73,10 +73,10 @@ func (n Node) Run(ctx context.Context) error {
 		o.Detached = ownership.Reader{Client: api}.Detached
 		o.OpenKeys = nodekeys.Store{Client: api, Namespace: n.Namespace}.Open
 		parts = append(parts, n.recorder(api, &o)...)
-		parts = append(parts, &reporter.Reporter{Client: api, Agent: attacher, Namespace: n.Namespace, Node: n.Node, Log: n.Log})
 	}
 	server := node.New(o)
 	if api != nil {
+		parts = append(parts, &reporter.Reporter{Client: api, Agent: attacher, Measure: server.Measure, Namespace: n.Namespace, Node: n.Node, Log: n.Log})
 		parts = append(parts, freezer.Freezer{Client: api, Node: n.Node, WhileFrozen: server.WhileFrozen, Log: n.Log})
 	}
 	service := node.Locked(server)

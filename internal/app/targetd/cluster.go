@@ -41,6 +41,7 @@ func (p process) watchSettings(ctx context.Context) {
 		s, changed, err := p.Cluster.Settings()
 		if err == nil {
 			p.Log.Debug("settings", "level", s.Layout.Level, "minVoters", s.Layout.MinVoters, "size", s.Size, "replicas", s.Addresses)
+			p.setLimits(s.Limits)
 			p.target.Configure(s)
 			if c, is := p.content.(*copied); is {
 				c.configure(s.Source)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cask-storage/cask/internal/app/targetd/limit"
 	"github.com/cask-storage/cask/internal/snapshotio"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/origin"
@@ -33,22 +34,23 @@ type content interface {
 }
 
 // newContent returns the content of a target that has these settings.
-func (c Config) newContent(ctx context.Context, t *target.Target) content {
+func (c Config) newContent(ctx context.Context, t *target.Target, limiter *limit.Limiter) content {
 	from := c.Settings.Source
 	if from == (target.Source{}) {
 		return t
 	}
-	return &copied{Target: t, ctx: ctx, from: from, hurry: make(chan struct{}, 1),
+	return &copied{Target: t, ctx: ctx, from: from, limiter: limiter, hurry: make(chan struct{}, 1),
 		source: snapshotio.NewReader(snapshotio.Options{Address: from.Address, Volume: from.Volume, Seq: from.Seq, Keys: c.Keys, Log: c.Log})}
 }
 
 // copied is a volume that is a copy of another one.
 type copied struct {
 	*target.Target
-	ctx    context.Context // of the reads of the source
-	from   target.Source
-	source *snapshotio.Reader
-	hurry  chan struct{} // copying is to begin now
+	ctx     context.Context // of the reads of the source
+	from    target.Source
+	source  *snapshotio.Reader
+	limiter *limit.Limiter
+	hurry   chan struct{} // copying is to begin now
 
 	mu  sync.Mutex
 	now *origin.Device // of the present session; nil: there is none yet
@@ -66,7 +68,7 @@ func (c *copied) Device(session history.Epoch) block.Device {
 	defer c.mu.Unlock()
 	at := c.source.Location()
 	c.now = origin.New(c.ctx, origin.Config{Device: c.Target.Device(session), Source: c.source, Size: c.from.Size, ReadOnly: c.from.ReadOnly,
-		Name: fmt.Sprintf("volume %s, cask:seq %d\n", at.Volume, at.Seq)})
+		Name: fmt.Sprintf("volume %s, cask:seq %d\n", at.Volume, at.Seq), Pace: c.limiter.Copy})
 	return c.now
 }
 
@@ -178,7 +180,7 @@ func (c *copied) writeHead(ctx context.Context, p process) bool {
 // copyAll copies until everything is copied. It reports false if ctx ends first.
 func (c *copied) copyAll(ctx context.Context, p process) bool {
 	for wait := time.Duration(0); ; {
-		err := c.current().Copy(ctx)
+		err := c.current().Copy(snapshotio.InBackground(ctx))
 		if err == nil || ctx.Err() != nil {
 			return err == nil
 		}

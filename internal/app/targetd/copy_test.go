@@ -29,8 +29,8 @@ type serving struct {
 func (o restartable) serve(t *testing.T) serving {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	tg := o.newTarget("test")
-	s := serving{process: process{o.Config, "test", tg, o.newContent(ctx, tg)}}
+	s := serving{process: o.newProcess(ctx, "test")}
+	tg := s.target
 	var wg sync.WaitGroup
 	wg.Go(func() { // ends with ctx
 		if err := tg.Run(ctx); err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/cask-storage/cask/internal/app/targetd/credentials"
 	"github.com/cask-storage/cask/internal/app/targetd/frontend"
+	"github.com/cask-storage/cask/internal/app/targetd/limit"
 	"github.com/cask-storage/cask/internal/app/targetd/reservations"
 	"github.com/cask-storage/cask/internal/snapshotio"
 	"github.com/cask-storage/cask/internal/sys/probes"
@@ -49,6 +50,8 @@ type Config struct {
 	Refused error
 	// AwaitPredecessor returns when the target that this one replaces has stopped. It may be nil.
 	AwaitPredecessor func(ctx context.Context)
+	// ReportThrottled records whether the volume is at its I/O limit. It may be nil.
+	ReportThrottled func(ctx context.Context, t target.Throttling) error
 }
 
 // Cluster has the settings of the volume, and decides about hosts.
@@ -82,9 +85,7 @@ func Run(ctx context.Context, c Config) error {
 			return errors.Join(fmt.Errorf("read the settings of volume %s: %w", c.Volume, err), l.Close())
 		}
 	}
-	me := instance()
-	t := c.newTarget(me)
-	return process{c, me, t, c.newContent(ctx, t)}.serve(ctx, l)
+	return c.newProcess(ctx, instance()).serve(ctx, l)
 }
 
 // instance names this run of the target.
@@ -122,6 +123,12 @@ type process struct {
 	instance string
 	target   *target.Target
 	content  content
+	limiter  *limit.Limiter
+}
+
+func (c Config) newProcess(ctx context.Context, instance string) process {
+	t, limiter := c.newTarget(instance), limit.New(c.Settings.Limits)
+	return process{c, instance, t, c.newContent(ctx, t, limiter), limiter}
 }
 
 // serve runs every part. The frontend ends first, so that what it has accepted is
@@ -150,6 +157,9 @@ func (p process) serve(ctx context.Context, l net.Listener) error {
 			wg.Go(func() { c.run(ctx, p) }) // ends with ctx
 		}
 	}
+	if p.ReportThrottled != nil {
+		wg.Go(func() { p.watchThrottling(ctx) }) // ends with ctx
+	}
 	if p.Config.Snapshots != "" {
 		wg.Go(func() { p.serveSnapshots(ctx) }) // ends with ctx
 	}
@@ -169,7 +179,8 @@ func (p process) serveHosts(ctx context.Context, l net.Listener) error {
 		return l.Close()
 	}
 	f, err := frontend.New(frontend.Config{
-		Protocol: p.Frontend, Volume: p.Volume, Target: p.content, Credentials: p.Credentials, Access: p.buildAccess(), Refused: p.Refused, Log: p.Log,
+		Protocol: p.Frontend, Volume: p.Volume, Target: limitedSource{p.content, p.limiter},
+		Credentials: p.Credentials, Access: p.buildAccess(), Refused: p.Refused, Log: p.Log,
 		Reservations: reservations.Store{Keeper: p.Keeper, Volume: p.Volume, Frontend: string(p.Frontend), Holder: p.instance, Log: p.Log},
 	})
 	if err != nil {
@@ -190,7 +201,7 @@ func (p process) serveSnapshots(ctx context.Context) {
 	l, err := net.Listen("tcp", p.Config.Snapshots)
 	if err == nil {
 		err = snapshotio.Server{Volume: p.Volume, Keys: p.Keys, Read: p.content.ReadSnapshot, Changed: p.content.Changed,
-			Allocated: p.content.Allocated, Log: p.Log}.Serve(ctx, l)
+			Allocated: p.content.Allocated, Yield: p.limiter.Yield, Log: p.Log}.Serve(ctx, l)
 	}
 	if err != nil {
 		p.Log.Error("no volume can copy a snapshot of this one until this process restarts", "err", err)
@@ -200,11 +211,12 @@ func (p process) serveSnapshots(ctx context.Context) {
 // serveProbes does not end the process when it fails: I/O is more important.
 func (p process) serveProbes(ctx context.Context) {
 	mux := http.NewServeMux()
-	mux.Handle("/", p.target.Handler())
+	mux.Handle("/", probes.Hold(ctx, p.target.HandlerWith(p.limiter.Collector(p.Volume))))
 	if p.Cluster == nil {
 		mux.Handle("/verify", p.target.VerifyHandler())
 		mux.Handle("/repair", p.target.RepairHandler())
 		mux.Handle("/resize", p.target.ResizeHandler())
+		mux.HandleFunc("/limits", p.handleLimits)
 	}
 	if err := (probes.Server{Address: p.Health, Handler: mux}).Start(ctx); err != nil {
 		p.Log.Error("no probes and no metrics until this process restarts", "err", err)

@@ -1,9 +1,10 @@
 // Package attachments defines the report in which a node tells the cluster how its volumes
-// are attached. The node plugin writes it; the kubectl plugin and the operator read it.
+// are attached, and how full their file systems are. The node plugin writes it; the kubectl
+// plugin and the operator read it.
 //
 // A report is an Event, because the node plugin may write nothing else. Each node has one,
 // in Cask's namespace. The API server deletes an Event an hour after its last change, so
-// the node plugin writes it again every few minutes. All functions are pure.
+// the node plugin writes it again every few minutes while it has attachments. All functions are pure.
 package attachments
 
 import (
@@ -43,6 +44,8 @@ type Attachment struct {
 	Why     string `json:"why"`     // the reason for the path
 	// Pod is the attach pod with the process of a user-space attachment; empty as for Report.Agent.
 	Pod string `json:"pod,omitempty"`
+	// Fullness is zero below MinPercent, and in the reports of older releases.
+	Fullness Fullness `json:"fullness,omitzero"`
 }
 
 // EventName names the Event of a node.

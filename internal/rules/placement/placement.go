@@ -9,13 +9,13 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/pkg/block/origin"
-	"github.com/cask-storage/cask/pkg/replica"
+	"github.com/cask-storage/cask/pkg/store"
 )
 
 const mib = 1 << 20
 
 // Extent is what a replica of a volume of so many bytes takes of its pool.
-func Extent(volume int64) int64 { return int64(replica.ExtentSize(uint64(volume))) } //nolint:gosec // sizes are far below 1<<63
+func Extent(volume int64) int64 { return int64(store.ExtentSize(uint64(volume))) } //nolint:gosec // sizes are far below 1<<63
 
 // BaseExtent is what a replica of v takes of its pool, without what snapshots keep. A size that
 // the volume has not got takes no room.
@@ -34,7 +34,7 @@ func Copy(base, reserved int64) int64 {
 	if reserved <= base {
 		return base
 	}
-	return base + int64(replica.SnapshotRoom(uint64(reserved-base))) //nolint:gosec // as in Extent
+	return base + int64(store.SnapshotRoom(uint64(reserved-base))) //nolint:gosec // as in Extent
 }
 
 // Volume is the size of the largest volume whose extents have at most so many

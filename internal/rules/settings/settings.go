@@ -11,6 +11,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -25,12 +28,14 @@ type parameter struct {
 	parse  func(s *spec, value string) error
 }
 
-var parameters = []parameter{
+var parameters = slices.Concat([]parameter{
 	{"replicas", true, func(s *spec, v string) error { return number(&s.Replicas, v) }},
 	{"consistency", true, func(s *spec, v string) error { return oneOf(&s.Consistency, v, "one", "quorum", "all") }},
 	{"zones", true, func(s *spec, v string) error { return oneOf(&s.Zones, v, "", "local", "each") }},
 	{"minVoters", true, func(s *spec, v string) error { return optional(&s.MinVoters, v, number) }},
 	{"replaceAfter", true, func(s *spec, v string) error { return optional(&s.ReplaceAfter, v, duration) }},
+	{"sleepAfter", true, func(s *spec, v string) error { return sleepAfter(&s.SleepAfter, v) }},
+	{"locality", true, locality},
 	{"durability", false, func(s *spec, v string) error { return oneOf(&s.Durability, v, "flush", "always") }},
 	{"compression", false, func(s *spec, v string) error { return oneOf(&s.Compression, v, "lz4", "zstd", "off") }},
 	{"recordSize", false, func(s *spec, v string) error { return recordSize(&s.RecordSize, v) }},
@@ -50,12 +55,15 @@ var parameters = []parameter{
 	}},
 	{"pool", true, func(s *spec, v string) error { return objectName(&s.Pool, v, "StoragePool") }},
 	{"poolSelector", false, func(s *spec, v string) error { return optional(&s.PoolSelector, v, selector) }},
-}
+	{"growAt", true, setGrowAt},
+	{"growBy", true, setGrowBy},
+	{"growTo", true, setGrowTo},
+}, limitParameters)
 
 // Defaults are the settings of a volume whose classes set nothing.
 func Defaults() v1alpha1.VolumeSpec {
 	return spec{Replicas: 3, Consistency: "quorum", Durability: "flush", Compression: "lz4", RecordSize: v1alpha1.DefaultRecordSize,
-		Frontend: v1alpha1.FrontendNVMe, Encryption: v1alpha1.EncryptionNone}
+		Frontend: v1alpha1.FrontendNVMe, Encryption: v1alpha1.EncryptionNone, SleepAfter: &metav1.Duration{Duration: 10 * time.Minute}}
 }
 
 // sidecarPrefix begins the parameters that the sidecars handle or add.
@@ -88,6 +96,9 @@ func Parse(class, attributes map[string]string) (s v1alpha1.VolumeSpec, fileSyst
 // Change sets what a VolumeAttributesClass names; the rest stays. After an error, s is
 // not to be used.
 func Change(s *v1alpha1.VolumeSpec, attributes map[string]string) error {
+	if err := checkLocalityChange(s, attributes); err != nil {
+		return err
+	}
 	online := slices.DeleteFunc(slices.Clone(parameters), func(p parameter) bool { return !p.online })
 	if _, moves := attributes["pool"]; moves {
 		s.PoolSelector, s.MoveToPool = nil, true
@@ -133,7 +144,7 @@ func check(s *spec) error {
 	if s.MinVoters != nil && *s.MinVoters > s.Replicas {
 		return fmt.Errorf("parameter minVoters (%d) must not exceed replicas (%d)", *s.MinVoters, s.Replicas)
 	}
-	return nil
+	return cmp.Or(checkGrowth(s), checkLocality(s))
 }
 
 // NodesAuthenticate reports whether nodes must prove that they have the keys of a new
@@ -151,6 +162,7 @@ func Of(s v1alpha1.VolumeSpec) []Setting {
 	d := Defaults()
 	s.RecordSize, s.Frontend, s.Encryption = cmp.Or(s.RecordSize, d.RecordSize), cmp.Or(s.Frontend, d.Frontend), cmp.Or(s.Encryption, d.Encryption)
 	s.Authentication = cmp.Or(s.Authentication, v1alpha1.AuthenticationNone)
+	s.Locality = cmp.Or(s.Locality, v1alpha1.LocalityTarget)
 	var fields map[string]json.RawMessage
 	if b, err := json.Marshal(s); err == nil { // always, for an API type
 		_ = json.Unmarshal(b, &fields) // it is an object

@@ -25,16 +25,16 @@ func TestParse(t *testing.T) {
 		class, attributes map[string]string
 		want              string
 	}{
-		{nil, nil, "replicas=3 consistency=quorum durability=flush compression=lz4 recordSize=8Ki frontend=nvme authentication=none encryption=none"},
+		{nil, nil, "replicas=3 consistency=quorum sleepAfter=10m0s locality=target durability=flush compression=lz4 recordSize=8Ki frontend=nvme authentication=none encryption=none"},
 		{map[string]string{"replicas": "2", "consistency": "all", "durability": "always", "compression": "off", "recordSize": "64Ki", "encryption": "tls",
 			"poolSelector": "disk=ssd, tier=a", "csi.storage.k8s.io/fstype": "xfs", "minVoters": "1", "replaceAfter": "90m"}, nil,
-			`replicas=2 consistency=all minVoters=1 replaceAfter=1h30m0s durability=always compression=off recordSize=64Ki frontend=nvme ` +
+			`replicas=2 consistency=all minVoters=1 replaceAfter=1h30m0s sleepAfter=10m0s locality=target durability=always compression=off recordSize=64Ki frontend=nvme ` +
 				`authentication=none encryption=tls poolSelector={"matchLabels":{"disk":"ssd","tier":"a"}}`},
 		{map[string]string{"frontend": "iscsi", "authenticationSecret": "chap", "initiators": "iqn.2026-01.x:b, iqn.2026-01.x:a,iqn.2026-01.x:b"}, nil,
-			`replicas=3 consistency=quorum durability=flush compression=lz4 recordSize=8Ki frontend=iscsi initiators=["iqn.2026-01.x:a","iqn.2026-01.x:b"] ` +
+			`replicas=3 consistency=quorum sleepAfter=10m0s locality=target durability=flush compression=lz4 recordSize=8Ki frontend=iscsi initiators=["iqn.2026-01.x:a","iqn.2026-01.x:b"] ` +
 				`authenticationSecret=chap authentication=none encryption=none`},
 		{map[string]string{"consistency": "all", "replicas": "2", "pool": "ssd"}, map[string]string{"consistency": "quorum", "zones": "each"},
-			"replicas=2 consistency=quorum zones=each durability=flush compression=lz4 recordSize=8Ki frontend=nvme authentication=none encryption=none pool=ssd"},
+			"replicas=2 consistency=quorum zones=each sleepAfter=10m0s locality=target durability=flush compression=lz4 recordSize=8Ki frontend=nvme authentication=none encryption=none pool=ssd"},
 	} {
 		s, _, err := Parse(c.class, c.attributes)
 		if got := text(s); err != nil || got != c.want {
@@ -81,7 +81,7 @@ func TestDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	fields := map[string]bool{}
-	for f := range reflect.TypeFor[v1alpha1.VolumeSpec]().Fields() {
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[v1alpha1.VolumeSpec]()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		fields[name] = true
 	}

@@ -22,6 +22,7 @@ import (
 //	words         quorum, Quorum, QUORUM                most
 //	recordSize    8Ki, 8k, 8K, 8KB, 8KiB, "8 Ki", 8192  12k, 8M
 //	replaceAfter  30m, 30M, "30 m"                      30, 1d
+//	sleepAfter    never, Never, off                     0, 5s, false
 //	names         data, " data "                        Data
 //	fsType        as csi.storage.k8s.io/fstype
 //
@@ -95,6 +96,18 @@ func duration(into *metav1.Duration, v string) error {
 		return fmt.Errorf("%q is not a duration of at least 1s, such as 30m or 24h", v)
 	}
 	into.Duration = d
+	return nil
+}
+
+// sleepAfter reads a duration, or a word for none. 0 is refused: it could mean at once or never.
+func sleepAfter(into **metav1.Duration, v string) error {
+	if slices.Contains([]string{"never", "off"}, strings.ToLower(v)) {
+		*into = nil
+		return nil
+	}
+	if err := optional(into, v, duration); err != nil || (*into).Duration < v1alpha1.MinSleepAfter {
+		return fmt.Errorf("%q is neither never nor a duration of at least %s, such as 10m or 24h", v, v1alpha1.MinSleepAfter)
+	}
 	return nil
 }
 

@@ -43,11 +43,23 @@ func (d *Device) copyPieces(ctx context.Context) error {
 	g.Go(func() error { // ends with the source's list, or with ctx
 		return d.planPieces(ctx, func(p piece) {
 			if !d.allCopied(p.span) {
-				g.Go(func() error { return d.copyPiece(ctx, p) }) // ends with the piece, or with ctx
+				g.Go(func() error { return d.pacePiece(ctx, p) }) // ends with the piece, or with ctx
 			}
 		})
 	})
 	return g.Wait()
+}
+
+// pacePiece copies p when Config.Pace allows it.
+func (d *Device) pacePiece(ctx context.Context, p piece) error {
+	if d.cfg.Pace == nil {
+		return d.copyPiece(ctx, p)
+	}
+	bytes := p.extent(d.cfg.Size).Len
+	if p.hole {
+		bytes = 0
+	}
+	return d.cfg.Pace(ctx, bytes, func() error { return d.copyPiece(ctx, p) })
 }
 
 // copyPiece copies the chunks of p that are not copied.

@@ -62,6 +62,7 @@ type command struct {
 func newCommand(c *conn, slot uint16) *command {
 	cmd := &command{conn: c, slot: slot}
 	cmd.task = lun.NewTask(cmd.taskDone)
+	cmd.task.Clock = &c.t.now
 	return cmd
 }
 

@@ -1,6 +1,8 @@
 package target
 
 import (
+	"errors"
+
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/buffer"
 	"github.com/cask-storage/cask/pkg/nvme"
@@ -48,11 +50,13 @@ type command struct {
 
 	status nvme.Status
 	result uint64
+
+	arrived int64 // Target.now
 }
 
 func newCommand(c *conn, tag uint16) *command {
 	cmd := &command{conn: c, tag: tag}
-	cmd.req.Done = cmd.done
+	cmd.req.Done, cmd.req.Command = cmd.done, cmd
 	return cmd
 }
 
@@ -65,6 +69,7 @@ func (cmd *command) reset(sqe *[nvme.CommandSize]byte) {
 	cmd.scratchLen, cmd.room, cmd.counted, cmd.gated = 0, 0, false, false
 	cmd.copied.ranges, cmd.copied.bytes = 0, 0
 	cmd.status, cmd.result = nvme.Success, 0
+	cmd.arrived = cmd.conn.t.now.Load()
 }
 
 // data is the command's buffer.
@@ -227,6 +232,7 @@ func (cmd *command) runIO() {
 	case nvme.OpReservationReport:
 		cmd.end(cmd.reportReservations())
 	case nvme.OpReservationRegister, nvme.OpReservationAcquire, nvme.OpReservationRelease:
+		cmd.ns.reserving.Add(1)
 		cmd.enterAlone((*command).changeReservations)
 	default: // prepareIO has refused it
 		cmd.end(nvme.InvalidOpcode | nvme.DNR)
@@ -252,6 +258,8 @@ func (cmd *command) submit(op block.Op, e block.Extent, data []byte, next func(*
 func (cmd *command) done(r *block.Request, err error) {
 	s, noStatus := blockstatus.FromError(r.Op, err)
 	switch {
+	case errors.Is(err, block.ErrAbandoned):
+		cmd.drop()
 	case noStatus != nil:
 		cmd.conn.endAssociation(err)
 		cmd.drop()

@@ -31,6 +31,7 @@ type conn struct {
 	noSQFlow bool
 
 	connected atomic.Bool // the queue is
+	abandoned atomic.Bool // no more responses are sent
 
 	// Used by the reader only.
 	fusing *pair              // its first command was the last one that came
@@ -66,7 +67,10 @@ func newConn(t *Target, s *server, nc net.Conn) *conn {
 }
 
 // Abort closes the socket. The reader notices and cleans up.
-func (c *conn) Abort() { _ = c.nc.Close() }
+func (c *conn) Abort() {
+	c.abandoned.Store(true)
+	_ = c.nc.Close()
+}
 
 // remote is the host's address, for the log.
 func (c *conn) remote() string { return c.nc.RemoteAddr().String() }
@@ -90,6 +94,7 @@ func (c *conn) serve(ctx context.Context) {
 		close(c.ended)
 	}
 	c.finish(err)
+	c.abandoned.Store(true)
 	cancel()
 	if ctrl := c.controller(); ctrl != nil {
 		if ctrl.adminConn == c {

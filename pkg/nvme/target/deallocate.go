@@ -69,7 +69,7 @@ func (cmd *command) unmap(list []block.Extent) {
 	rs := &ranges{cmd: cmd, reqs: make([]block.Request, len(list))}
 	rs.left.Store(int32(len(list)))
 	for i, e := range list {
-		rs.reqs[i] = block.Request{Op: block.OpUnmap, Extent: e, Done: rs.done}
+		rs.reqs[i] = block.Request{Op: block.OpUnmap, Extent: e, Done: rs.done, Command: cmd}
 		cmd.ns.Device.Submit(&rs.reqs[i])
 	}
 }

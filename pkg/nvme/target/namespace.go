@@ -19,6 +19,7 @@ type namespace struct {
 	gate         gate.Gate
 	ana          atomic.Uint32 // nvme.ANAState
 	reservations atomic.Pointer[reservation.State]
+	reserving    atomic.Int32 // changes of reservations that wait at the gate
 }
 
 func newNamespace(s *subsystem, n Namespace) (*namespace, error) {

@@ -20,6 +20,7 @@ func (cmd *command) prepareReservation() {
 // changeReservations executes a Reservation Register, Acquire or Release. It is alone
 // past the gate, so the writes of preempted hosts have completed.
 func (cmd *command) changeReservations() {
+	cmd.ns.reserving.Add(-1)
 	state := cmd.ns.reservations.Load().Clone()
 	keep := cmd.ns.Reservations.Keep
 	run := state.Register

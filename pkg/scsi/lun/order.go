@@ -2,6 +2,7 @@ package lun
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cask-storage/cask/pkg/block"
 )
@@ -27,6 +28,8 @@ type place struct {
 // order decides which tasks of a unit run at the same time. Tasks that exclude each
 // other run in the order in which they came. It allocates nothing.
 type order struct {
+	reserving atomic.Int32 // PERSISTENT RESERVE OUT tasks that wait for their turn
+
 	mu      sync.Mutex
 	running list
 	waiting list // oldest first

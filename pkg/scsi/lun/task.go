@@ -3,6 +3,7 @@ package lun
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/block/buffer"
@@ -50,6 +51,9 @@ type Task struct {
 	// Preempted has the nexuses whose tasks on this unit the transport must abort
 	// before it answers.
 	Preempted []*Nexus
+	// Clock is the time in nanoseconds, which the transport advances. Without it, the
+	// device sees commands of age 0.
+	Clock *atomic.Int64
 
 	done    func(*Task)
 	n       *Nexus
@@ -60,6 +64,7 @@ type Task struct {
 	place   place
 	inOrder bool
 	aborted atomic.Bool
+	arrived time.Duration
 	after   *Task // next of the tasks that order.leave returned
 
 	out     [][]byte
@@ -77,7 +82,7 @@ type Task struct {
 // tasks of other nexuses may wait for it.
 func NewTask(done func(*Task)) *Task {
 	t := &Task{done: done}
-	t.req.Done = t.completed
+	t.req.Done, t.req.Command = t.completed, (*delayable)(t)
 	t.place.task = t
 	return t
 }
@@ -102,6 +107,7 @@ func (t *Task) reset(n *Nexus, c Command) {
 	t.need, t.inOrder, t.out, t.next, t.pos = Need{}, false, nil, nil, 0
 	t.place.kind, t.place.extent, t.extent = reading, block.Extent{}, block.Extent{}
 	t.aborted.Store(false)
+	t.arrived = t.readClock()
 }
 
 // find finds the unit and the command. Then it checks what precedes every command: unit
@@ -191,6 +197,9 @@ func (t *Task) Run(data [][]byte) {
 	if t.Attr == Ordered || runsAlone(t.desc.Opcode) {
 		p.kind = alone
 	}
+	if t.desc.Opcode == scsi.ReserveOut {
+		t.u.order.reserving.Add(1)
+	}
 	t.inOrder = true
 	if t.u.order.enter(p) {
 		t.start()
@@ -210,6 +219,9 @@ func runsAlone(o scsi.Opcode) bool {
 
 // start executes the task when its turn has come.
 func (t *Task) start() {
+	if t.desc.Opcode == scsi.ReserveOut {
+		t.u.order.reserving.Add(-1)
+	}
 	switch {
 	case t.aborted.Load():
 		t.Status = scsi.TaskAborted
@@ -250,7 +262,7 @@ func (t *Task) completed(r *block.Request, err error) {
 	case err == nil && !t.aborted.Load():
 		t.next(t)
 		return
-	case err == nil:
+	case err == nil, errors.Is(err, block.ErrAbandoned):
 		t.Status = scsi.TaskAborted
 	case errors.Is(err, block.ErrFenced), errors.Is(err, block.ErrClosed):
 		t.Gone = err

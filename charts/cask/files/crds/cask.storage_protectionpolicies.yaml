@@ -200,7 +200,8 @@ spec:
                       description: Name of the PersistentVolumeClaim.
                       type: string
                     next:
-                      description: When the next snapshot is due.
+                      description: When the next snapshot is due. Absent while the
+                        volume is unused and has not changed since the last one.
                       format: date-time
                       type: string
                     whyNot:

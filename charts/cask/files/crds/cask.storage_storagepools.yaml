@@ -208,6 +208,31 @@ spec:
                   Whether busy replicas poll their vhost-user back end, which costs CPU time. A change
                   applies to a replica when it connects again.
                 type: boolean
+              rebalance:
+                description: How replicas are spread over the nodes. When absent,
+                  they move only on request.
+                properties:
+                  automatic:
+                    description: Whether the operator rebalances the pool. Otherwise
+                      only kubectl cask rebalance does.
+                    type: boolean
+                  movesAtOnce:
+                    description: |-
+                      Number of replicas that move into or within the pool at the same time, for rebalancing
+                      and for locality. Defaults to 2.
+                    format: int32
+                    maximum: 32
+                    minimum: 1
+                    type: integer
+                  tolerancePercent:
+                    description: |-
+                      Largest difference between the usage of two nodes that needs no move, in percentage
+                      points. Defaults to 10.
+                    format: int32
+                    maximum: 99
+                    minimum: 1
+                    type: integer
+                type: object
               reservePercent:
                 default: 10
                 description: |-
@@ -586,6 +611,13 @@ spec:
                       description: Extents that no Volume lists. Absent when the node
                         cannot search its directory.
                       properties:
+                        missing:
+                          description: Extents of sleeping volumes that should be
+                            here, and are missing or damaged. At most 512.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
                         unlisted:
                           description: Extents that were found. Cask never deletes
                             them.

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Package reporter keeps a node's report of its attachments (package attachments) up to date
-// in the API server. It has no state of its own: the attach agent is asked each time.
+// in the API server. It has no state of its own: it asks the attach agent and measures the file
+// systems each time.
 package reporter
 
 import (
@@ -14,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cask-storage/cask/csi/node"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
@@ -30,15 +32,17 @@ type Agent interface {
 	List(ctx context.Context) ([]agent.Info, error)
 }
 
-// Reporter writes the report when it changes, and before it expires.
+// Reporter writes the report when it changes, and before it expires unless it is empty.
 type Reporter struct {
 	Client          client.Writer
 	Agent           Agent
+	Measure         func(context.Context, []agent.Info) []node.Measurement
 	Namespace, Node string
 	Log             *slog.Logger
 
-	written   attachments.Report
-	writtenAt time.Time
+	written    attachments.Report
+	writtenAt  time.Time
+	unmeasured map[string]bool // volumes whose error has been logged
 }
 
 // Start reports until ctx is done.
@@ -67,7 +71,7 @@ func (r *Reporter) update(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if reflect.DeepEqual(report, r.written) && now.Sub(r.writtenAt) < renewInterval {
+	if !r.isDue(report, now) {
 		return nil
 	}
 	r.writtenAt = time.Time{} // a call that fails can still take effect
@@ -83,6 +87,19 @@ func (r *Reporter) update(ctx context.Context, now time.Time) error {
 	return nil
 }
 
+func (r *Reporter) isDue(report attachments.Report, now time.Time) bool {
+	age := now.Sub(r.writtenAt)
+	switch {
+	case r.writtenAt.IsZero():
+		return true
+	case reflect.DeepEqual(report, r.written):
+		return age >= renewInterval && len(report.Attachments) > 0
+	case differsSlightly(r.written, report):
+		return age >= fallInterval
+	}
+	return true
+}
+
 // gather asks for the identity first: the list is then that agent's or a later one's, so it has
 // all that older pods still serve.
 func (r *Reporter) gather(ctx context.Context) (attachments.Report, error) {
@@ -92,8 +109,12 @@ func (r *Reporter) gather(ctx context.Context) (attachments.Report, error) {
 	}
 	report := attachments.Report{Node: r.Node, Agent: id.Pod}
 	all, err := r.Agent.List(ctx)
+	if err != nil {
+		return attachments.Report{}, err
+	}
 	for _, i := range all {
 		report.Attachments = append(report.Attachments, attachments.Attachment{Volume: i.Spec.Volume, HostNQN: i.Spec.HostNQN, Path: i.Path, Why: i.Why, Pod: i.Pod})
 	}
-	return report, err
+	r.addFullness(ctx, report, all)
+	return report, nil
 }

@@ -30,7 +30,7 @@ func (a *fakeAgent) Identify(context.Context) (agent.Identity, error) {
 
 func TestReport(t *testing.T) {
 	api, node, now := fake.NewClientBuilder().Build(), &fakeAgent{}, time.Now()
-	r := &Reporter{Client: api, Agent: node, Namespace: "storage", Node: "n1", Log: slog.New(slog.DiscardHandler)}
+	r := &Reporter{Client: api, Agent: node, Measure: measureNothing, Namespace: "storage", Node: "n1", Log: slog.New(slog.DiscardHandler)}
 	var event corev1.Event
 	// pass lets time go by, and reports whether the Event was written.
 	pass := func(d time.Duration) bool {
@@ -44,7 +44,7 @@ func TestReport(t *testing.T) {
 		}
 		return event.LastTimestamp.Unix() == now.Unix()
 	}
-	if !pass(0) || pass(pollInterval) {
+	if !pass(0) || pass(pollInterval) || pass(renewInterval) {
 		t.Error("want one write at the start, and none without a change")
 	}
 	node.attached = []agent.Info{{Spec: agent.Spec{Volume: "v", HostNQN: "h"}, Path: agent.PathUser, Why: "keys", Pod: "old"}}

@@ -24,9 +24,10 @@ type Finding struct {
 func Findings(f *Facts) []Finding {
 	var all []Finding
 	for _, rule := range []func(*Facts) []Finding{
-		claimFindings, deletionFindings, objectFindings, placementFindings, servingFindings,
+		claimFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
 		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
 		rollbackFindings, sourceFindings,
+		growthFindings,
 	} {
 		all = append(all, rule(f)...)
 	}
@@ -151,7 +152,7 @@ func placementFindings(f *Facts) []Finding {
 
 func servingFindings(f *Facts) []Finding {
 	v := f.Volume
-	if v == nil || len(v.Status.Replicas) == 0 || f.deleting() {
+	if v == nil || len(v.Status.Replicas) == 0 || f.deleting() || resting(v) {
 		return nil
 	}
 	if c := f.condition(v1alpha1.ConditionRecorded, metav1.ConditionFalse); c != nil {

@@ -50,8 +50,11 @@ func Write(w io.Writer, f *Facts) error {
 	if f.Volume != nil {
 		p.replicas(f)
 		p.target(f)
+		p.limits(f)
+		p.locality(f)
 		p.paths(f)
 		p.source(f.Volume)
+		p.growth(f)
 		p.conditions(f)
 	}
 	p.events(f)
@@ -88,6 +91,9 @@ func (p *printer) headline(f *Facts) {
 	if s := v.Status.Source; s != nil && !s.Copied {
 		p.line("  %s", reads(s))
 	}
+	if text := describeSleep(f); text != "" && !f.deleting() {
+		p.line("  %s", text)
+	}
 	if !f.deleting() {
 		p.line("  %s", Margin(v))
 	}
@@ -115,9 +121,10 @@ func unusual(v *v1alpha1.Volume) string {
 	text, usual := "", settings.Of(settings.Defaults())
 	for i, s := range settings.Of(v.Spec) {
 		switch s.Name {
-		case "replicas", "consistency", "zones", "minVoters", "durability", "authentication", "authenticationSecret", "encryption":
+		case "replicas", "consistency", "zones", "minVoters", "durability", "authentication", "authenticationSecret", "encryption", "sleepAfter":
+		case "growAt", "growBy", "growTo": // the claim can override them
 		default:
-			if s.Value != "" && s != usual[i] {
+			if s.Value != "" && s != usual[i] && !settings.IsLimit(s.Name) {
 				text += fmt.Sprintf(", %s %s", s.Name, s.Value)
 			}
 		}

@@ -88,6 +88,9 @@ func (f *Facts) replicaCause(r v1alpha1.VolumeReplica) (cause, next string) {
 	} else if c := causes.OfPlace(*e, r); c.What != "" {
 		return c.What, c.Next
 	}
+	if f.Volume.Status.Asleep() {
+		return said(r, "it gets its data when the volume wakes"), "wait: the volume wakes for that when it has its turn"
+	}
 	pod := f.replicaPod(r.ID)
 	if pod == nil {
 		return f.whyNoPod()

@@ -150,7 +150,7 @@ func Unhealthy(ctx context.Context, c client.Reader) ([]string, error) {
 	}
 	var names []string
 	for _, v := range volumes.Items {
-		if v.Status.State != v1alpha1.VolumeHealthy || slices.ContainsFunc(v.Status.Conditions, wrong) {
+		if v.Status.State != v1alpha1.VolumeHealthy && v.Status.State != v1alpha1.VolumeAsleep || slices.ContainsFunc(v.Status.Conditions, wrong) {
 			names = append(names, v.Name)
 		}
 	}

@@ -33,10 +33,19 @@ rules:
   - ""
   resources:
   - persistentvolumeclaims
+  verbs:
+  - get
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - ""
+  resources:
   - persistentvolumes
   verbs:
   - get
   - list
+  - watch
 - apiGroups:
   - ""
   resources:
@@ -119,6 +128,13 @@ rules:
   - delete
   - list
 - apiGroups:
+  - networking.k8s.io
+  resources:
+  - ipaddresses
+  - servicecidrs
+  verbs:
+  - list
+- apiGroups:
   - snapshot.storage.k8s.io
   resources:
   - volumesnapshots
@@ -126,6 +142,13 @@ rules:
   - create
   - delete
   - list
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - list
+  - watch
 - apiGroups:
   - storage.k8s.io
   resources:

@@ -1,0 +1,216 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/members"
+	"github.com/cask-storage/cask/pkg/quorum"
+)
+
+// need is a reason for a volume to have pods. The zero value means that there is none.
+type need struct {
+	reason, message string
+	task            string // a sleeping volume wakes for it in its turn; empty: at once
+	yields          bool   // it also waits for room on the nodes
+}
+
+func needNow(reason, format string, args ...any) need {
+	return need{reason: reason, message: fmt.Sprintf(format, args...)}
+}
+
+func needInTurn(task, reason, format string, args ...any) need {
+	return need{reason: reason, message: fmt.Sprintf(format, args...), task: task}
+}
+
+// findNeed returns the first reason to be awake. Those that cannot wait come first.
+func (p *pass) findNeed() need {
+	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findCheck}
+	if !p.want.Asleep() {
+		all = append(all, p.findFault, p.findFragileQuorum, p.findRecentUse)
+	}
+	for _, find := range all {
+		if n := find(); n.reason != "" {
+			return n
+		}
+	}
+	return need{}
+}
+
+func (p *pass) findUser() need {
+	v := p.Volume
+	until, err := v.AwakeUntil()
+	switch {
+	case v.Spec.SleepAfter == nil:
+		return needNow("SleepOff", "spec.sleepAfter is not set")
+	case v.InUse():
+		return needNow("InUse", "it is attached to a node, or open to initiators")
+	case err != nil:
+		return needNow("BadAnnotation", "annotation %s is not a time such as 2030-01-31T18:00:00Z; correct or remove it", v1alpha1.AnnotationAwakeUntil)
+	case !until.IsZero() && !p.passed(until, 0):
+		return needNow("KeptAwake", "annotation %s has a time in the future", v1alpha1.AnnotationAwakeUntil)
+	case len(p.neighbors.awakeCopies) > 0:
+		return needNow("CloneReads", "volume %s reads from one of its snapshots", slices.Min(p.neighbors.awakeCopies))
+	}
+	return need{}
+}
+
+func repairing(v *v1alpha1.Volume) bool { return v.Status.Repair != nil && !v.Status.Repair.Ended }
+
+// findRequest looks for work that someone waits for.
+func (p *pass) findRequest() need {
+	v := p.Volume
+	verify := v.Annotations[v1alpha1.AnnotationVerify]
+	switch {
+	case v.RollingBack():
+		return needNow("Rollback", "it is rolled back to snapshot %s", v.Status.Rollback.Snapshot)
+	case repairing(v):
+		return needNow("Repair", "a repair was requested")
+	case verify != "" && (v.Status.Verification == nil || v.Status.Verification.Request != verify):
+		return needNow("Comparison", "a comparison was requested")
+	case v.Spec.Size.Value() > v.CurrentSize():
+		return needNow("Growth", "it grows to %s", v.Spec.Size.String())
+	}
+	return need{}
+}
+
+func (p *pass) findSnapshotWork() need {
+	var names []string
+	for i := range p.neighbors.snapshots {
+		if x := &p.neighbors.snapshots[i]; awaitsTarget(x) {
+			names = append(names, x.Name)
+		}
+	}
+	if len(names) == 0 {
+		return need{}
+	}
+	return needNow("Snapshot", "snapshot %s is taken, compared or dropped", slices.Min(names))
+}
+
+// awaitsTarget reports whether a Snapshot asks the target for something (authority/kube).
+func awaitsTarget(x *v1alpha1.Snapshot) bool {
+	switch {
+	case x.Status.Released:
+		return false
+	case x.Status.Releasing:
+		return true
+	case x.Taken():
+		since, err := strconv.ParseUint(x.Annotations[v1alpha1.AnnotationCompare], 10, 62)
+		return err == nil && (x.Status.Difference == nil || x.Status.Difference.Since != int64(since))
+	}
+	return x.DeletionTimestamp == nil && x.Status.Seq == 0
+}
+
+// findChange looks for changes of replicas and data that only a target can make. A replica that
+// has no place yet is none: the operator looks for one while the volume sleeps.
+func (p *pass) findChange() need {
+	v := p.Volume
+	for _, r := range p.want.Replicas {
+		switch {
+		case r.Leaving != "" && !r.Releasing:
+			return needInTurn(v1alpha1.TaskRepair, "ReplicaLeaves", "replica %s leaves (%s)", r.ID, r.Leaving)
+		case r.Leaving == "" && !members.Votes(p.want, r):
+			return needInTurn(v1alpha1.TaskRepair, "Rebuild", "replica %s must be rebuilt", r.ID)
+		}
+	}
+	if level, err := quorum.LevelOf(v.Spec.Consistency, v.Spec.Zones); err == nil && p.want.Level != "" && string(level) != p.want.Level {
+		return needInTurn(v1alpha1.TaskRepair, "LevelChanges", "its level changes to %s", level)
+	}
+	if v.Copying() && (!v.Linked() || p.want.Source == nil || p.want.Source.Urgent) {
+		return needInTurn(v1alpha1.TaskRepair, "Copying", "it has not copied its source yet")
+	}
+	return need{}
+}
+
+// The intervals of checks. A volume that stays awake has the same, by the clocks of its processes.
+const (
+	compareEvery = 7 * 24 * time.Hour
+	compareAgain = 12 * time.Hour // after a comparison without a result
+	scrubEvery   = 30 * 24 * time.Hour
+	maxRoomDelay = 7 * 24 * time.Hour // then a check that waits for room preempts other pods
+)
+
+// findCheck looks for a scrub or comparison that is due. A target begins one only as its task, so
+// a volume that is awake for something else sleeps first.
+func (p *pass) findCheck() need {
+	task := p.want.Sleep.Task
+	scrubbed, compared, interval := p.Volume.CreationTimestamp, p.Volume.CreationTimestamp, compareEvery
+	if p.want.Scrubbed != nil {
+		scrubbed = *p.want.Scrubbed
+	}
+	if last := p.want.Verification; last != nil {
+		if compared = last.Ended; last.Failed != "" {
+			interval = compareAgain
+		}
+	}
+	switch {
+	case (p.want.Asleep() || task == v1alpha1.TaskScrub) && p.passed(scrubbed.Time, scrubEvery):
+		return p.checkIfWhole(need{"Scrub", "a scrub is due", v1alpha1.TaskScrub, !p.passed(scrubbed.Time, scrubEvery+maxRoomDelay)})
+	case (p.want.Asleep() || task == v1alpha1.TaskScrub || task == v1alpha1.TaskCompare) && len(p.want.Voters) > 1 && p.passed(compared.Time, interval):
+		return p.checkIfWhole(need{"Comparison", "a comparison is due", v1alpha1.TaskCompare, !p.passed(compared.Time, interval+maxRoomDelay)})
+	}
+	return need{}
+}
+
+// maxCheckDelay is how long a check waits for a replica's node. A volume that wakes without it
+// stays awake until it returns.
+const maxCheckDelay = 24 * time.Hour
+
+// checkIfWhole puts a check off while a replica of a sleeping volume has been away for a short time.
+func (p *pass) checkIfWhole(check need) need {
+	for _, c := range p.want.Conditions {
+		if p.want.Asleep() && c.Type == v1alpha1.ConditionHealthy && c.Status == metav1.ConditionFalse && !p.passed(c.LastTransitionTime.Time, maxCheckDelay) {
+			return need{}
+		}
+	}
+	return check
+}
+
+// findFault looks for what keeps a volume from counting as healthy.
+func (p *pass) findFault() need {
+	falling := p.want.SleepPhase() == v1alpha1.PhaseFallingAsleep
+	for _, c := range p.want.Conditions {
+		harmless := slices.Contains([]string{v1alpha1.ConditionDeleting, v1alpha1.ConditionPrefix, v1alpha1.ConditionGrowable}, c.Type) ||
+			falling && c.Type == v1alpha1.ConditionServing
+		if c.Status == metav1.ConditionFalse && !harmless {
+			return needNow("NotHealthy", "condition %s is False", c.Type)
+		}
+	}
+	for _, r := range p.inUse() {
+		if n := p.node(r.Node); r.State != v1alpha1.ReplicaInSync || p.whyAway(r).Reason != "" || beingEmptied(n) {
+			return needNow("NotHealthy", "replica %s is not in sync, or its node is not ready or is cordoned", r.ID)
+		}
+	}
+	if !falling && (p.want.State != v1alpha1.VolumeHealthy || !p.hasLiveTarget()) || p.want.Exposed > 0 {
+		return needNow("NotHealthy", "no target has reported that all is well")
+	}
+	return need{}
+}
+
+// findFragileQuorum keeps a volume awake that continues without a node only if its target runs at
+// the time. A new target would have to wait for that node.
+func (p *pass) findFragileQuorum() need {
+	v := &v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}
+	for _, r := range p.inUse() {
+		if members.WritesWithout(v, r.ID) && !members.CanServeFrom(v, func(node string) bool { return node != r.Node }) {
+			return needNow("Consistency", "at level %s it could not wake while node %s is down", members.Quorum(v).Level, r.Node)
+		}
+	}
+	return need{}
+}
+
+// minAwake gives a new target time to hear of damage, and a snapshot time to get its clone.
+const minAwake = 10 * time.Second
+
+func (p *pass) findRecentUse() need {
+	s, after := p.want.Sleep, p.Volume.Spec.SleepAfter.Duration
+	if !p.passed(s.UnusedSince.Time, after) || p.want.Awake() && !p.passed(s.Since.Time, minAwake) {
+		return needNow("RecentUse", "it sleeps when it has not been used for %s", after)
+	}
+	return need{}
+}

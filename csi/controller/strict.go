@@ -1,0 +1,132 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/csi/identity"
+	"github.com/cask-storage/cask/internal/rules/placement"
+)
+
+// A volume with locality strict is on one node, which the response names for the node affinity of
+// the PersistentVolume. ResourceExhausted makes the scheduler choose a node again. The Volume of
+// an earlier call then moves to that node, as long as the operator refuses to place it.
+
+// annotationSelectedNode is set on a claim by the scheduler, with WaitForFirstConsumer.
+const annotationSelectedNode = "volume.kubernetes.io/selected-node"
+
+// pinToNode chooses the node of a strict volume.
+func (s *Server) pinToNode(ctx context.Context, topology *csi.TopologyRequirement, w *wanted) error {
+	if w.spec.Locality != v1alpha1.LocalityStrict {
+		return nil
+	}
+	var earlier v1alpha1.Volume
+	err := s.opt.Client.Get(ctx, client.ObjectKey{Name: w.name}, &earlier)
+	if client.IgnoreNotFound(err) != nil {
+		return fromAPI(err, "get volume "+w.name)
+	}
+	if earlier.PinnedNode() != "" && !isRefusedByNode(&earlier) {
+		w.preferred = earlier.PinnedNode()
+		return nil
+	}
+	if w.preferred, err = s.chooseNode(ctx, topology, w, earlier.Spec.PreferredNode); err != nil {
+		return err
+	}
+	if !isRefusedByNode(&earlier) || earlier.Spec.PreferredNode == w.preferred {
+		return nil
+	}
+	earlier.Spec.PreferredNode = w.preferred // fails if the operator has placed it since
+	return fromAPI(s.opt.Client.Update(ctx, &earlier), "change the node of volume "+w.name)
+}
+
+// isRefusedByNode reports whether a strict volume has never had data, and its present node has no place for it.
+func isRefusedByNode(v *v1alpha1.Volume) bool {
+	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced)
+	if v.PinnedNode() == "" || len(v.Status.Replicas) > 0 || c == nil || c.Status != metav1.ConditionFalse {
+		return false
+	}
+	waitsForOther := c.Reason == v1alpha1.ReasonSearchingPools || c.Reason == v1alpha1.ReasonPlacementLost || strings.Contains(c.Reason, "Source")
+	return !waitsForOther && c.ObservedGeneration == v.Generation
+}
+
+// chooseNode returns the first allowed node with room. It starts after the one that was refused,
+// so that repeated calls try them all.
+func (s *Server) chooseNode(ctx context.Context, topology *csi.TopologyRequirement, w *wanted, refused string) (string, error) {
+	pools, err := s.listPools(ctx, &w.spec)
+	if err != nil {
+		return "", err
+	}
+	open, _ := roomByNode(pools, &w.spec)
+	selected, err := s.selectedNode(ctx, w.claim)
+	if err != nil {
+		return "", err
+	}
+	allowed, where := []string{selected}, "node "+selected
+	if selected == "" {
+		allowed, where = allowedNodes(topology, slices.Sorted(maps.Keys(open))), "an allowed node"
+	}
+	start := slices.Index(allowed, refused) + 1
+	for _, node := range slices.Concat(allowed[start:], allowed[:start]) {
+		if placement.Volume(open[node]) >= w.size {
+			return node, nil
+		}
+	}
+	return "", status.Errorf(codes.ResourceExhausted, "volume %s has locality strict, and no pool on %s has room for %s now; see kubectl cask pools", w.csiName, where, inMi(w.size))
+}
+
+// selectedNode is the node of the claim's first pod, or empty with Immediate binding.
+func (s *Server) selectedNode(ctx context.Context, c claim) (string, error) {
+	if c.name == "" {
+		return "", nil
+	}
+	var pvc corev1.PersistentVolumeClaim
+	err := s.opt.Client.Get(ctx, client.ObjectKey{Namespace: c.namespace, Name: c.name}, &pvc)
+	return pvc.Annotations[annotationSelectedNode], fromAPI(client.IgnoreNotFound(err), "get the claim "+c.String())
+}
+
+// allowedNodes returns those of nodes that a requirement allows, the preferred ones first.
+func allowedNodes(r *csi.TopologyRequirement, nodes []string) (allowed []string) {
+	terms := slices.Concat(r.GetPreferred(), r.GetRequisite())
+	if len(terms) == 0 {
+		return nodes
+	}
+	byValue := map[string]string{}
+	for _, node := range nodes {
+		byValue[identity.TopologyValue(node)] = node
+	}
+	for _, t := range terms {
+		value := t.GetSegments()[identity.TopologyKey]
+		if node, known := byValue[value]; known {
+			allowed = append(allowed, node)
+			delete(byValue, value)
+		}
+	}
+	return allowed
+}
+
+// topologyOf is empty for a volume that every node can use.
+func topologyOf(v *v1alpha1.Volume) []*csi.Topology {
+	if v.PinnedNode() == "" {
+		return nil
+	}
+	return []*csi.Topology{{Segments: map[string]string{identity.TopologyKey: identity.TopologyValue(v.PinnedNode())}}}
+}
+
+// unplacedCode is the code for a volume that has no place yet.
+func unplacedCode(v *v1alpha1.Volume) codes.Code {
+	if isRefusedByNode(v) {
+		return codes.ResourceExhausted
+	}
+	return codes.Unavailable
+}

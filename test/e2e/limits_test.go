@@ -1,0 +1,40 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestLimits: the limit of a StorageClass slows a pod, explain says so, and a
+// VolumeAttributesClass removes it while the pod runs.
+func TestLimits(t *testing.T) {
+	t.Parallel()
+	ns := namespace(t)
+	class(t, ns, map[string]string{"replicas": "1", "maxWriteBps": "10MB/s"})
+	attributes(t, ns+"-free", `{maxWriteBps: none}`)
+	claim(t, ns, ns, "200Mi", "Block")
+	pod(t, ns, "app", nodes(t)[0], "Block")
+	ready(t, ns, "app")
+	v := volumeOf(t, ns)
+	write := func() time.Duration { // 157 MB
+		began := time.Now()
+		sh(t, ns, "app", "dd if=/dev/zero of=/dev/data bs=1M count=150 oflag=direct")
+		return time.Since(began)
+	}
+	const atLimit, throttled = 15 * time.Second, `{.status.conditions[?(@.type=="Throttled")].status}`
+	if took := write(); took < atLimit {
+		t.Errorf("157 MB at 10 MB/s took %v", took)
+	}
+	status(t, 15*time.Second, v, throttled, "True")
+	if out, _ := cask("explain", ns+"/data"); !strings.Contains(out, "maxWriteBps 10MB/s") || !strings.Contains(out, "at its limit") {
+		t.Errorf("explain says:\n%s", out)
+	}
+	mergePatch(t, theClaim(ns, "data"), `{"spec":{"volumeAttributesClassName":"`+ns+`-free"}}`)
+	status(t, time.Minute, v, "{.spec.replicas}{.spec.maxWriteBps}"+throttled, "1")
+	if took := write(); took >= atLimit {
+		t.Errorf("157 MB without a limit took %v", took)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -20,9 +21,9 @@ func TestOnlyBackgroundReadsYield(t *testing.T) {
 		yielded.Add(1)
 		return answer()
 	}}
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(t.Context(), l) }() // ends with the test
-	t.Cleanup(func() { <-done })
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(t.Context(), l) }) // ends with the test
+	t.Cleanup(serving.Wait)
 	r := NewReader(Options{Address: l.Addr().String(), Volume: "a", Seq: 7, Log: log})
 	defer r.Close()
 	for want, ctx := range []context.Context{t.Context(), InBackground(t.Context())} {

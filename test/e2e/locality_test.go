@@ -44,4 +44,7 @@ func TestStrictLocality(t *testing.T) {
 	if got := kubectl(t, "get", "pv", v, "-o", "jsonpath={.spec.nodeAffinity.required.nodeSelectorTerms[*].matchExpressions[*].values[*]}"); got != node {
 		t.Errorf("the PersistentVolume is for %q, and the replicas are on %q", got, node)
 	}
+	pod(t, ns, "app", "", "Filesystem")
+	ready(t, ns, "app")
+	status(t, time.Minute, v, "{.spec.attachment.node} {.status.target.node}", node+" "+node)
 }

@@ -101,7 +101,7 @@ measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 group
 
 .PHONY: measure-density
 measure-density: ## what attached and sleeping volumes cost, and how long waking takes, on the demo's cluster (ATTACHED=30 SLEEPING=300)
-	@hack/measure.sh TestDensity -attached $(or $(ATTACHED),30) -sleeping $(or $(SLEEPING),300)
+	@hack/measure.sh 'TestDensity|TestBusyNode' -attached $(or $(ATTACHED),30) -sleeping $(or $(SLEEPING),300)
 
 .PHONY: measure-disks
 measure-disks: setup ## what each engine costs, and the stall when a back end is killed (root; CASK_SPDK_TGT=path of spdk_tgt)

@@ -9,6 +9,10 @@ import (
 // the time. It stays for a minute after that (target).
 const ConditionThrottled = "Throttled"
 
+// ConditionBusy is present, and True, for 10 minutes after the volume has had 10 or more requests a
+// second (target). Its pods then request more CPU.
+const ConditionBusy = "Busy"
+
 // IOLimits are the highest rates at which hosts may use a volume. They can change at any time.
 type IOLimits struct {
 	// Limit for reads and writes together, in operations per second: 100 to 10000000. Unlimited

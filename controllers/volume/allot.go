@@ -34,7 +34,7 @@ func (r *Reconciler) allot(ctx context.Context, s *State) (Plan, error) {
 	}
 	r.ledger.readTurns(s)
 	plan, err := r.decideWithRoom(ctx, s)
-	if err != nil || plan.Status == nil {
+	if r.applyResizes(ctx, plan.resizes); err != nil || plan.Status == nil {
 		return plan, err
 	}
 	err = r.recordStatus(ctx, s.Volume, plan)

@@ -47,6 +47,7 @@ type Plan struct {
 
 	stop        []client.Object // deleted in the foreground, after Delete
 	roomOn      []string        // nodes whose room the plan depends on, besides those of new replicas
+	resizes     []resize        // only with roomOn
 	edits       []repair.Edit   // undone after the rest
 	keepAddress *corev1.Service // the one of Create that must not get another address
 	replicas    string          // a new value of v1alpha1.AnnotationReplicas, written last
@@ -234,6 +235,7 @@ func (p *pass) reconcileObjects() error {
 		p.reconcileDeployments()
 		p.readmitReplicas()
 	}
+	p.resizePods()
 	p.reportPodStatus()
 	return nil
 }

@@ -45,6 +45,37 @@ func TestDensity(t *testing.T) {
 	}))
 }
 
+// TestBusyNode measures commits while applications keep all CPUs busy; see docs/scale.md.
+func TestBusyNode(t *testing.T) {
+	if *attachedCount == 0 {
+		t.Skip("measurement: make measure-density runs it with -attached")
+	}
+	ns, v := written(t)
+	for _, node := range nodes(t) {
+		apply(t, fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: %s}, spec: {nodeName: %[1]q, terminationGracePeriodSeconds: 0, containers: [{name: c, "+
+			"image: %[3]q, imagePullPolicy: IfNotPresent, command: [sh, -c, 'yes >/dev/null & yes >/dev/null'], resources: {requests: {cpu: 500m}}}]}}", node, ns, image))
+		ready(t, ns, node)
+	}
+	commit := func() string {
+		return sh(t, ns, "app", "rm -f /data/log; timeout 20 dd if=/dev/zero of=/data/log bs=4k oflag=dsync; echo $(($(stat -c %s /data/log) / 4096 / 20))")
+	}
+	commit()
+	const requests = "{.items[*].status.containerStatuses[*].resources.requests.cpu}"
+	awaitField(t, time.Minute, volumePods(v), requests, "50m 50m 50m 50m")
+	t.Logf("with 50m: %s, %s commits a second", commit(), commit())
+
+	operator := query{kind: "Deployment", ns: "cask-system", name: "cask-operator"}
+	count := getField(t, operator, "{.spec.replicas}")
+	mergePatch(t, operator, `{"spec":{"replicas":0}}`) // it would raise the requests again
+	defer mergePatch(t, operator, `{"spec":{"replicas":`+count+`}}`)
+	awaitGone(t, time.Minute, query{kind: "Pod", ns: "cask-system", labels: "app.kubernetes.io/component=cask-operator"})
+	for name := range strings.FieldsSeq(getField(t, volumePods(v), "{.items[*].metadata.name}")) {
+		kubectl(t, "-n", "cask-system", "patch", "pod", name, "--subresource=resize", "--type=json", "-p", `[{"op":"replace","path":"/spec/containers/0/resources/requests/cpu","value":"10m"}]`)
+	}
+	awaitField(t, time.Minute, volumePods(v), requests, "10m 10m 10m 10m")
+	t.Logf("with 10m: %s, %s commits a second", commit(), commit())
+}
+
 func timed(work func()) time.Duration {
 	began := time.Now()
 	work()

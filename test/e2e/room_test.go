@@ -12,6 +12,15 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
+// TestBusyVolumeGetsCPU: the request of a running pod rises, and no container restarts.
+func TestBusyVolumeGetsCPU(t *testing.T) {
+	t.Parallel()
+	ns, v := writtenTo(t, single)
+	sh(t, ns, "app", "dd if=/dev/zero of=/data/busy bs=4k count=200 oflag=dsync")
+	awaitField(t, time.Minute, volumePods(v), "{.items[*].status.containerStatuses[*].resources.requests.cpu}", "50m 50m")
+	awaitField(t, time.Second, volumePods(v), "{.items[*].status.containerStatuses[*].restartCount}", "0 0")
+}
+
 // TestClaimPreemptsNothing: a claim waits while an application has the memory that its replica
 // needs, and says so. It fills a node, so it runs alone.
 func TestClaimPreemptsNothing(t *testing.T) {

@@ -52,6 +52,8 @@ type Config struct {
 	AwaitPredecessor func(ctx context.Context)
 	// ReportThrottled records whether the volume is at its I/O limit. It may be nil.
 	ReportThrottled func(ctx context.Context, t target.Throttling) error
+	// ReportBusy records whether the volume has much I/O. It may be nil.
+	ReportBusy func(ctx context.Context, l target.Load) error
 }
 
 // Cluster has the settings of the volume, and decides about hosts.
@@ -159,6 +161,9 @@ func (p process) serve(ctx context.Context, l net.Listener) error {
 	}
 	if p.ReportThrottled != nil {
 		wg.Go(func() { p.watchThrottling(ctx) }) // ends with ctx
+	}
+	if p.ReportBusy != nil {
+		wg.Go(func() { p.watchBusy(ctx) }) // ends with ctx
 	}
 	if p.Config.Snapshots != "" {
 		wg.Go(func() { p.serveSnapshots(ctx) }) // ends with ctx

@@ -94,3 +94,19 @@ func TestRebalance(t *testing.T) {
 		})
 	}
 }
+
+func TestPlanNamesFailedMove(t *testing.T) {
+	api := unevenPool(t)
+	var v v1alpha1.Volume
+	must(t, api.Get(t.Context(), client.ObjectKey{Name: "v0"}, &v))
+	v.Status.Move = &v1alpha1.VolumeMove{Node: "new", Pool: "pool", Ended: new(metav1.Now()), Failed: "it is short of pod slots"}
+	must(t, api.Status().Update(t.Context(), &v))
+	root := newRoot("cask", &cluster{reader: api})
+	var out bytes.Buffer
+	root.SetOut(&out)
+	root.SetArgs([]string{"rebalance"})
+	must(t, root.ExecuteContext(t.Context()))
+	if want := "new gets no replica for up to an hour, because a move to it has failed: volume v0: it is short of pod slots"; !strings.Contains(out.String(), want) {
+		t.Errorf("%q is not in:\n%s", want, &out)
+	}
+}

@@ -140,7 +140,7 @@ func (p *pass) findLoss() need {
 		}
 	}
 	for _, d := range p.drains() {
-		if d.Step != letGo {
+		if d.Step != letGo && p.replica(d.Replica).Node != p.Volume.PinnedNode() { // a strict replica cannot move
 			return needInTurn(v1alpha1.TaskRepair, "Drain", "it needs replica %s, whose node is being drained", d.Replica)
 		}
 	}

@@ -24,7 +24,8 @@ import (
 //	what is known                          what is done
 //	-------------------------------------  ---------------------------------------------
 //	the Deployment is created or updated   It prefers the attached node. That is the
-//	                                       attempt.
+//	                                       attempt, but not for locality replica or
+//	                                       strict while that node is closed.
 //	no target has ever served              The target that is starting is replaced.
 //	the attachment replaces that of a      The target stays: a failover does not get a
 //	lost node, or a replica's node is lost second pause.
@@ -38,6 +39,10 @@ import (
 
 // attachWindow is how long after an attach the target may move. Later the application would notice.
 const attachWindow = 2 * time.Minute
+
+// recheckAttachedNode is the pause between passes within attachWindow. No event tells a volume that
+// its attached node is open again, or has room.
+const recheckAttachedNode = 15 * time.Second
 
 // failoverWindow is how long after a detach from a lost node the next attach counts as its failover.
 const failoverWindow = 10 * time.Minute
@@ -69,7 +74,19 @@ func (p *pass) isNodeLost(name string) bool {
 	return n == nil || !nodeReady(n)
 }
 
-// followPod moves the target of an up-to-date Deployment to the attached node, or says why not.
+// markAttempt records the attachment in the target's new template.
+func (p *pass) markAttempt(want *appsv1.Deployment) {
+	if a := p.Volume.Spec.Attachment; a != nil && (!p.followsLate() || p.whyNodeTakesNoTarget(a.Node) == "") {
+		resources.MarkPlacedFor(want, p.Volume)
+	}
+}
+
+// followsLate reports whether the target may also move long after the attach.
+func (p *pass) followsLate() bool {
+	return p.Volume.Spec.Locality == v1alpha1.LocalityReplica || p.Volume.Spec.Locality == v1alpha1.LocalityStrict
+}
+
+// followPod moves the target to the attached node, or says why not.
 func (p *pass) followPod(u *update, have, want *appsv1.Deployment) {
 	at := p.want.Locality
 	if at == nil || at.Attachment == "" || p.want.Target.Node == at.Node {
@@ -77,6 +94,8 @@ func (p *pass) followPod(u *update, have, want *appsv1.Deployment) {
 	}
 	tried := resources.IsPlacedFor(have, at.Attachment)
 	switch {
+	case isOutdated(have, want):
+		at.Message = "the volume's pods are updated first"
 	case p.want.Epoch == 0:
 		if !tried && resources.PreferredNode(have) != at.Node && p.whyNodeTakesNoTarget(at.Node) == "" {
 			p.moveTarget(have, want)
@@ -89,6 +108,8 @@ func (p *pass) followPod(u *update, have, want *appsv1.Deployment) {
 		if at.Message = p.whyTargetStays(u, have); at.Message == "" {
 			at.Message = "a new target is starting"
 			p.moveTarget(have, want)
+		} else if p.Now.Sub(at.Since.Time) < attachWindow {
+			p.again(recheckAttachedNode)
 		}
 	}
 }
@@ -122,11 +143,11 @@ func (p *pass) whyTargetStays(u *update, have *appsv1.Deployment) string {
 
 // whyTooLate is empty at the times at which the target may move.
 func (p *pass) whyTooLate() string {
-	at, locality := p.want.Locality, p.Volume.Spec.Locality
+	at := p.want.Locality
 	switch {
 	case !at.Failover && !p.passed(at.Since.Time, attachWindow):
 		return ""
-	case locality == v1alpha1.LocalityReplica || locality == v1alpha1.LocalityStrict:
+	case p.followsLate():
 		if p.passed(at.Since.Time, moves.FollowAfter) {
 			return ""
 		}

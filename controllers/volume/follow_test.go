@@ -169,6 +169,53 @@ func TestOutdatedTargetStays(t *testing.T) {
 	b := serveOnFour(t)
 	b.settings.ImageTag, b.settings.UpdatesAtOnce = "next", 0
 	b.attachTo("node3", "a")
-	b.expectTargetMoves(0, "")
+	b.expectTargetMoves(0, "updated first")
 	b.expectStrategy(appsv1.RecreateDeploymentStrategyType)
+}
+
+// Neither the attached node nor the room on it starts a pass.
+func TestTargetLooksAgainSoonAfterAttach(t *testing.T) {
+	for message, block := range map[string]func(*bench){
+		"is cordoned":        func(b *bench) { b.cordon("node3", 0) },
+		"short of pod slots": func(b *bench) { b.fill(3) },
+	} {
+		b := serveOnFour(t)
+		block(b)
+		b.attachTo("node3", "a")
+		b.expectTargetMoves(0, message)
+		if plan, _ := b.pass(); plan.Again == 0 || plan.Again > attachWindow/4 {
+			t.Errorf("%s: the next pass is in %v", message, plan.Again)
+		}
+		b.s.Now = b.s.Now.Add(attachWindow)
+		if plan, _ := b.pass(); plan.Again != 0 {
+			t.Errorf("%s: too late for a move, the next pass is in %v", message, plan.Again)
+		}
+	}
+}
+
+// A volume of an earlier release has no status.locality. Its target restarts once, in its turn.
+func TestUpgradeMovesAttachedTargetOnce(t *testing.T) {
+	b := serveOnFour(t)
+	b.attachTo("node3", "a")
+	b.settings.ImageTag = "next"
+	b.expectTargetMoves(0, "starting")
+	b.finishHandover("node1")
+	b.expectTargetMoves(0, "another node")
+}
+
+// A target that is replaced while the attached node is closed has had no attempt.
+func TestTargetReturnsAfterUpdateDuringCordon(t *testing.T) {
+	for locality, want := range map[string]int{v1alpha1.LocalityReplica: 1, v1alpha1.LocalityTarget: 0} {
+		b := serveOnFour(t)
+		b.s.Volume.Spec.Locality = locality
+		b.attachTo("node3", "a")
+		b.cordon("node3", 0)
+		b.settings.ImageTag = "next"
+		b.settle()
+		b.finishHandover("node1")
+		b.settle()
+		b.s.Now = b.s.Now.Add(moves.FollowAfter)
+		b.uncordon("node3")
+		b.expectTargetMoves(want, "target")
+	}
 }

@@ -8,8 +8,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/nodes"
 	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/internal/rules/moves"
 )
@@ -23,11 +25,16 @@ import (
 //	the volume is not steady               It waits for movePatience, and then fails.
 //	the destination has no place, or the   It fails.
 //	move would harm zones or locality
+//	it sleeps, and a pod could not start   It fails.
 //	all other replicas are in sync         The old one leaves (move.go). The move ends.
 //	the new replica fails, or its node     It fails. The new replica leaves, and the old
 //	is lost or drained                     one stays.
+//	writes wait for an offline voter only  The same.
+//	because the copy raises minVoters
+//	the pod comes to the old replica       The same, unless the copy is complete.
 //	another replica is lost or evacuated,  It fails. The usual rules decide which replicas
-//	or spec.replicas changes               stay, the new one among them.
+//	or spec.replicas changes               stay, the new one among them. It leaves if
+//	                                       another zone needs a replica more.
 
 // movePatience is how long a request waits for the volume to be steady.
 const movePatience = 5 * time.Minute
@@ -95,6 +102,21 @@ func (p *pass) whyMoveIsRefused(v *v1alpha1.Volume) string {
 		return "zone " + old.Zone + " needs the replica"
 	case p.needsOtherChange(""):
 		return "another replica must be replaced first"
+	case p.want.Asleep():
+		return p.whyMoveDoesNotWake()
+	}
+	return ""
+}
+
+// whyMoveDoesNotWake is empty if all pods of a sleeping volume can start. A move ends only then.
+func (p *pass) whyMoveDoesNotWake() string {
+	for _, r := range p.want.Replicas {
+		if closed := nodes.Closed(p.node(r.Node), ptr.Deref(p.settings.Tolerating(*p.poolOf(r)).VolumeTolerations, nil)); closed != nil {
+			return fmt.Sprintf("the volume sleeps, and %s %s", r.Node, closed.Message)
+		}
+	}
+	if !p.hasRoomToWake() { // they would preempt others
+		return "the volume sleeps, and a node of its replicas has no room for its pods"
 	}
 	return ""
 }
@@ -111,27 +133,68 @@ func (p *pass) whyMoveFails() string {
 		return "the node is lost or being drained"
 	case p.needsOtherChange(next.ID):
 		return "another replica must be replaced first"
+	case members.Votes(p.want, *next):
+		return ""
+	case moves.IsLocal(p.Volume, *p.replica(m.Replica)):
+		return "the replica is on the node of its pod"
+	case p.blocksWrites(next.ID):
+		return "another replica is offline, and writes would wait for it"
 	}
 	return ""
+}
+
+// blocksWrites reports whether writes would go on without an offline voter, if the volume did not
+// have this replica. The default of minVoters counts it, although it has no vote.
+func (p *pass) blocksWrites(id string) bool {
+	with := &v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}
+	without := *with
+	without.Status.Replicas = slices.DeleteFunc(slices.Clone(p.want.Replicas), func(r v1alpha1.VolumeReplica) bool { return r.ID == id })
+	return p.want.Awake() && slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool {
+		away := r.State == v1alpha1.ReplicaOffline || r.State == v1alpha1.ReplicaFailed
+		return away && members.Votes(p.want, r) && !members.WritesWithout(with, r.ID) && members.WritesWithout(&without, r.ID)
+	})
 }
 
 // needsOtherChange reports whether a replica other than except is lost or misplaced.
 func (p *pass) needsOtherChange(except string) bool {
 	return slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool {
-		return r.ID != except && r.Leaving == "" && (p.lost(r) != "" || moves.IsMisplaced(p.Volume, r, p.poolOf(r)))
+		return r.ID != except && r.Leaving == "" && p.mustBeReplaced(r)
 	})
 }
 
-// dropReplacement removes an unfinished copy that the volume has no use for. Otherwise a complete
-// replica whose node is briefly unavailable would be chosen as the surplus one.
+func (p *pass) mustBeReplaced(r v1alpha1.VolumeReplica) bool {
+	return p.lost(r) != "" || moves.IsMisplaced(p.Volume, r, p.poolOf(r))
+}
+
+// dropReplacement removes a copy that the volume has no use for. Otherwise a complete replica whose
+// node is briefly unavailable would be chosen as the surplus one, or a zone would lose its replica.
 func (p *pass) dropReplacement() {
 	next := p.findStaying(p.want.Move.Replacement)
-	if next == nil || members.Votes(p.want, *next) || p.lost(*next) != "" {
+	if next == nil || p.lost(*next) != "" {
 		return
 	}
-	if p.countStaying() > int(p.Volume.Spec.Replicas) && !p.needsOtherChange(next.ID) {
+	old := p.findStaying(p.want.Move.Replica)
+	complete, oldInSync := members.Votes(p.want, *next), old != nil && old.State == v1alpha1.ReplicaInSync
+	standsIn := p.countStaying() <= int(p.Volume.Spec.Replicas) || p.needsOtherChange(next.ID)
+	switch {
+	case !standsIn && !complete:
 		p.markLeaving([]string{next.ID}, nil, nil, 1)
+	case standsIn && (!complete || oldInSync) && p.hasBetterZone(*next):
+		p.markLeaving([]string{next.ID}, nil, map[string]string{next.ID: LeavingMoved}, 1) // a surplus voter would be kept
 	}
+}
+
+// hasBetterZone reports whether a replica that is placed now would be in a better zone than next.
+func (p *pass) hasBetterZone(next v1alpha1.VolumeReplica) bool {
+	var keep []string
+	for _, r := range p.want.Replicas {
+		if r.ID != next.ID && r.Leaving == "" && !p.mustBeReplaced(r) {
+			keep = append(keep, r.ID)
+		}
+	}
+	d := p.demandOneMore(keep)
+	sites, err := p.chooseSites(d)
+	return err == nil && d.rankZone(d.Beside, sites[0].Zone) < d.rankZone(d.Beside, next.Zone)
 }
 
 func (p *pass) failMove(why string) {

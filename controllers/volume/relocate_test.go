@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/members"
 )
 
 // requestMove asks for r1 to move to node3. Placement alone would choose node4.
@@ -94,9 +96,10 @@ func TestMoveIsGivenUp(t *testing.T) {
 		"its node is drained while another is away": {func(b *bench) {
 			b.s.Nodes[2], b.s.Nodes[3].Spec.Unschedulable = testNode("node2", corev1.ConditionUnknown), true
 		}, "r0 r1 r2", "r3"},
-		"another is replaced": {func(b *bench) { b.s.Volume.Annotations = map[string]string{v1alpha1.AnnotationReplace: "r2"} }, "r0 r1 r3", "r2"},
-		"more replicas":       {func(b *bench) { b.s.Volume.Spec.Replicas = 4 }, "r0 r1 r2 r3", ""},
-		"fewer replicas":      {func(b *bench) { b.s.Volume.Spec.Replicas = 2 }, "r0 r1", "r2 r3"},
+		"another is replaced":              {func(b *bench) { b.s.Volume.Annotations = map[string]string{v1alpha1.AnnotationReplace: "r2"} }, "r0 r1 r3", "r2"},
+		"the pod comes to the old replica": {func(b *bench) { b.attachTo("node1", "a") }, "r0 r1 r2", "r3"},
+		"more replicas":                    {func(b *bench) { b.s.Volume.Spec.Replicas = 4 }, "r0 r1 r2 r3", ""},
+		"fewer replicas":                   {func(b *bench) { b.s.Volume.Spec.Replicas = 2 }, "r0 r1", "r2 r3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := requestMove(t)
@@ -156,4 +159,111 @@ func TestStrictDrain(t *testing.T) {
 	expect(reasonIOWaits, "has ended", true)
 	b.s.Volume.Spec.Attachment = nil
 	expect(reasonDrainable, "", false)
+}
+
+// The copy of a move must not stand in for the replica of another zone.
+func TestGivenUpMoveKeepsZones(t *testing.T) {
+	for name, c := range map[string]struct {
+		zone     string // of node4
+		complete bool
+		want     string
+	}{
+		"unfinished":      {"c", false, "a b c"},
+		"complete":        {"c", true, "a b c"},
+		"no better place": {"a", true, "a b b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := requestMove(t)
+			for i, zone := range []string{"a", "b", "c", "b", c.zone} {
+				b.s.Nodes[i].Labels = map[string]string{corev1.LabelTopologyZone: zone}
+			}
+			if b.settle(); c.complete {
+				b.target()
+			}
+			b.s.Nodes = slices.Delete(b.s.Nodes, 2, 3)
+			b.settle()
+			b.expectMoveEnded("another replica")
+			var zones []string
+			for _, r := range b.s.Volume.Status.Replicas {
+				if r.Leaving == "" {
+					zones = append(zones, r.Zone)
+				}
+			}
+			if got := strings.Join(zones, " "); got != c.want {
+				t.Errorf("the replicas are in the zones %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+// A fourth replica raises the default of minVoters to 3, so the target cannot go on without a voter.
+func TestMoveDoesNotStopWrites(t *testing.T) {
+	for consistency, leaving := range map[string]string{"all": "r3", "quorum": ""} {
+		t.Run(consistency, func(t *testing.T) {
+			b := requestMove(t)
+			b.s.Volume.Spec.Consistency = consistency
+			b.settle()
+			b.wantIDs("r0 r1 r2 r3", "")
+			b.s.Volume.Status.Replicas[2].State = v1alpha1.ReplicaOffline
+			b.settle()
+			if _, got := b.ids(); strings.Join(got, " ") != leaving || !members.WritesWithout(b.s.Volume, "r2") {
+				t.Errorf("%v leave, and at least %d must vote", got, members.Floor(b.s.Volume))
+			}
+		})
+	}
+}
+
+func sleepingMove(t *testing.T) *bench {
+	t.Helper()
+	b := sleepingBench(t, nil)
+	b.grow("node3")
+	b.s.Volume.Status.Move = &v1alpha1.VolumeMove{Replica: "r1", Node: "node3", Pool: "pool", Requested: metav1.NewTime(b.s.Now)}
+	return b
+}
+
+func TestSleepingVolumeMoves(t *testing.T) {
+	b := sleepingMove(t)
+	b.settle()
+	b.wantIDs("r0 r1 r2 r3", "")
+	b.wantPhase(v1alpha1.PhaseWaking, "Rebuild")
+}
+
+func TestSleepingVolumeRefusesMove(t *testing.T) {
+	for failed, change := range map[string]func(*bench){
+		"not healthy":          func(b *bench) { b.s.Nodes[2] = testNode("node2", corev1.ConditionUnknown) },
+		"no room for its pods": func(b *bench) { b.fill(2) },
+		"node2 is cordoned":    func(b *bench) { b.cordon("node2", 0) },
+		"node2 has the taint":  func(b *bench) { b.s.Nodes[2].Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: "NoSchedule"}} },
+	} {
+		t.Run(failed, func(t *testing.T) {
+			b := sleepingMove(t)
+			change(b)
+			b.settle()
+			b.s.Now = b.s.Now.Add(movePatience)
+			b.settle()
+			b.wantIDs("r0 r1 r2", "")
+			b.wantPhase(v1alpha1.PhaseAsleep, "")
+			b.expectMoveEnded(failed)
+		})
+	}
+}
+
+// Awake, a strict volume could not move its replica either.
+func TestSleepingStrictVolumeHoldsDrain(t *testing.T) {
+	b := sleepingBench(t, func(b *bench) {
+		spec := &b.s.Volume.Spec
+		spec.Locality, spec.Replicas, spec.PreferredNode = v1alpha1.LocalityStrict, 1, "node1"
+	})
+	b.cordon("node1", maxPatience)
+	b.settle()
+	b.wantPhase(v1alpha1.PhaseAsleep, "")
+	if b.condition(v1alpha1.ConditionDrainable, v1alpha1.ReasonNoRoom); !b.guarded("node1") {
+		t.Error("the only copy does not hold the drain")
+	}
+	b.annotate(v1alpha1.AnnotationAllowPause, "node1")
+	b.settle()
+	b.wantPhase(v1alpha1.PhaseAsleep, "")
+	if b.condition(v1alpha1.ConditionDrainable, reasonDrainable); b.guarded("node1") {
+		t.Error("the drain waits although the pause is accepted")
+	}
 }

@@ -100,7 +100,7 @@ func (p *pass) replaceHeldReplica(d drain) (*Unplaced, error) {
 func (p *pass) explainHold(r *v1alpha1.VolumeReplica, s step, refused *Unplaced) (reason, message string) {
 	which := fmt.Sprintf("replica %s on %s", r.ID, r.Node)
 	switch {
-	case p.Volume.PinnedNode() == r.Node && (refused != nil || s == awaitCordon):
+	case p.Volume.PinnedNode() == r.Node && (refused != nil || s == awaitCordon || s == awaitWake):
 		return p.explainPinnedHold(r)
 	case refused != nil:
 		return v1alpha1.ReasonNoRoom, fmt.Sprintf("the volume needs %s, and no other node can take it: %s%s", which, refused.Message, p.acceptPause(r.Node))

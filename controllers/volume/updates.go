@@ -88,7 +88,7 @@ func (p *pass) updateReplica(u *update, r v1alpha1.VolumeReplica, want *appsv1.D
 // updateTarget comes last, while the volume serves.
 func (p *pass) updateTarget(u *update) {
 	want := p.settings.Tolerating(p.poolsInUse()...).Target(p.Volume, p.Keys.Secret)
-	resources.MarkPlacedFor(want, p.Volume)
+	p.markAttempt(want)
 	have, ok := p.Deployments[want.Name]
 	u.pods++
 	p.trackAttachment()
@@ -102,6 +102,7 @@ func (p *pass) updateTarget(u *update) {
 		if !u.busy || !p.isServing() {
 			u.next = append(u.next, p.replaceTarget(&have, want))
 		}
+		p.followPod(u, &have, want)
 	default:
 		u.busy = u.busy || !p.newestTargetServes(&have)
 		p.followPod(u, &have, want)

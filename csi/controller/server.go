@@ -150,7 +150,7 @@ func (s *Server) placed(ctx context.Context, w wanted) (*v1alpha1.Volume, error)
 		return nil, status.Errorf(codes.Unavailable, "volume %s has not been processed by the operator for %v; "+
 			"see kubectl -n %s get pods and the log of cask-operator", w.name, s.opt.PlacementTimeout, s.opt.Namespace)
 	}
-	return nil, status.Errorf(unplacedCode(v), "volume %s is not placed yet: %s: %s", w.name, c.Reason, c.Message)
+	return nil, s.refuseUnplaced(ctx, w, v, c)
 }
 
 // claimGone says that the PVC which the volume was to be for is deleted.

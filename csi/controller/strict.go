@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -20,8 +21,13 @@ import (
 )
 
 // A volume with locality strict is on one node, which the response names for the node affinity of
-// the PersistentVolume. ResourceExhausted makes the scheduler choose a node again. The Volume of
-// an earlier call then moves to that node, as long as the operator refuses to place it.
+// the PersistentVolume. When the operator refuses that node:
+//
+//	the scheduler has chosen it   ResourceExhausted makes the scheduler choose again.
+//	Cask has chosen it            Unavailable. The next call tries the next node.
+//
+// ResourceExhausted is final, so no Volume may remain. The operator would place it later, on a node
+// that the scheduler has given up, and no call would delete it with its claim.
 
 // annotationSelectedNode is set on a claim by the scheduler, with WaitForFirstConsumer.
 const annotationSelectedNode = "volume.kubernetes.io/selected-node"
@@ -41,6 +47,9 @@ func (s *Server) pinToNode(ctx context.Context, topology *csi.TopologyRequiremen
 		return nil
 	}
 	if w.preferred, err = s.chooseNode(ctx, topology, w, earlier.Spec.PreferredNode); err != nil {
+		if status.Code(err) == codes.ResourceExhausted && isRefusedByNode(&earlier) {
+			return cmp.Or(s.deleteRefused(ctx, &earlier), err)
+		}
 		return err
 	}
 	if !isRefusedByNode(&earlier) || earlier.Spec.PreferredNode == w.preferred {
@@ -123,10 +132,22 @@ func topologyOf(v *v1alpha1.Volume) []*csi.Topology {
 	return []*csi.Topology{{Segments: map[string]string{identity.TopologyKey: identity.TopologyValue(v.PinnedNode())}}}
 }
 
-// unplacedCode is the code for a volume that has no place yet.
-func unplacedCode(v *v1alpha1.Volume) codes.Code {
+// refuseUnplaced returns the error for a volume that has no place yet.
+func (s *Server) refuseUnplaced(ctx context.Context, w wanted, v *v1alpha1.Volume, c *metav1.Condition) error {
 	if isRefusedByNode(v) {
-		return codes.ResourceExhausted
+		selected, err := s.selectedNode(ctx, w.claim)
+		if err != nil {
+			return err
+		}
+		if selected != "" {
+			return cmp.Or(s.deleteRefused(ctx, v), status.Errorf(codes.ResourceExhausted, "volume %s has no place on node %s: %s: %s", w.name, selected, c.Reason, c.Message))
+		}
 	}
-	return codes.Unavailable
+	return status.Errorf(codes.Unavailable, "volume %s is not placed yet: %s: %s", w.name, c.Reason, c.Message)
+}
+
+// deleteRefused fails if the operator has placed the volume since it was read.
+func (s *Server) deleteRefused(ctx context.Context, v *v1alpha1.Volume) error {
+	err := s.opt.Client.Delete(ctx, v, client.Preconditions{UID: &v.UID, ResourceVersion: &v.ResourceVersion})
+	return fromAPI(client.IgnoreNotFound(err), "delete volume "+v.Name)
 }

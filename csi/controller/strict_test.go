@@ -67,8 +67,10 @@ func TestStrictChoosesNode(t *testing.T) {
 		"no allowed node has room": {"", []string{"full"}, nil, "", codes.ResourceExhausted},
 		"no topology":              {"", nil, nil, "a", codes.Unavailable},
 		"placed before":            {"b", []string{"b"}, strictOn("full", ""), "full", codes.OK},
-		"scheduled again":          {"b", []string{"b"}, strictOn("a", refused), "b", codes.ResourceExhausted},
-		"immediate, refused":       {"", []string{"a", "b"}, strictOn("a", refused), "b", codes.ResourceExhausted},
+		"the operator refuses":     {"a", []string{"a"}, strictOn("a", refused), "", codes.ResourceExhausted},
+		"refused, and now full":    {"full", []string{"full"}, strictOn("full", refused), "", codes.ResourceExhausted},
+		"immediate, refused":       {"", []string{"a", "b"}, strictOn("a", refused), "b", codes.Unavailable},
+		"immediate, all are full":  {"", []string{"full"}, strictOn("full", refused), "", codes.ResourceExhausted},
 		"it may have data":         {"b", []string{"b"}, strictOn("a", v1alpha1.ReasonPlacementLost), "a", codes.Unavailable},
 		"it waits for its source":  {"b", []string{"b"}, strictOn("a", "WaitsForSource"), "a", codes.Unavailable},
 	} {

@@ -60,7 +60,7 @@ type site struct {
 	node, zone  string
 	used, total int64 // bytes that replicas reserve, and can reserve
 	disks       map[string]*disk
-	failed      bool // a move to it has failed recently
+	failed      string // why a move to it has failed recently, if one has
 }
 
 // disk is a disk that takes replicas, or the directory of a pool.
@@ -83,7 +83,7 @@ func (s *site) bestDisk() (best *disk) {
 	return best
 }
 
-func (s *site) accepts(size int64) bool { return !s.failed && s.bestDisk().available >= size }
+func (s *site) accepts(size int64) bool { return s.failed == "" && s.bestDisk().available >= size }
 
 func (s *site) add(size int64) {
 	s.used += size
@@ -186,7 +186,7 @@ func (s *survey) countMove(v *v1alpha1.Volume) {
 	case v.Status.Moving() && m.Replacement == "":
 		to.add(copySize(v))
 	case failedRecently(v, s.Now):
-		to.failed = true
+		to.failed = "volume " + v.Name + ": " + m.Failed
 	}
 }
 
@@ -195,6 +195,11 @@ func (s *survey) hasReplicaDown(v *v1alpha1.Volume) bool {
 	return slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool {
 		return r.Leaving == "" && s.pools[r.Pool] != nil && s.pools[r.Pool].down[r.Node]
 	})
+}
+
+func (s *survey) isOnClosedNode(r v1alpha1.VolumeReplica) bool {
+	p := s.pools[r.Pool]
+	return p != nil && slices.ContainsFunc(p.Status.Closed, func(c v1alpha1.ClosedNode) bool { return c.Name == r.Node })
 }
 
 // whyStays says why no replica of a volume may move now. It is empty if one may.
@@ -206,6 +211,8 @@ func (s *survey) whyStays(v *v1alpha1.Volume) string {
 		return "the last move failed less than an hour ago: " + v.Status.Move.Failed
 	case s.hasReplicaDown(v):
 		return "the node of a replica is not ready"
+	case v.Status.State == v1alpha1.VolumeAsleep && slices.ContainsFunc(v.Status.Replicas, s.isOnClosedNode):
+		return "the volume sleeps, and one of its replicas could not start"
 	case slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool {
 		return s.pools[r.Pool] == nil || IsMisplaced(v, r, s.pools[r.Pool].StoragePool)
 	}):

@@ -155,6 +155,10 @@ func TestRebalance(t *testing.T) {
 			w.setZones("a", "a", "b", "c")
 			w.each(func(v *v1alpha1.Volume) { v.Spec.Zones = "local" })
 		}, ""},
+		"asleep with a replica that cannot start": {func(w *world) {
+			w.Pools[0].Status.Closed = []v1alpha1.ClosedNode{{Name: "n0", Reason: v1alpha1.ClosedCordoned}}
+			w.each(func(v *v1alpha1.Volume) { v.Status.State = v1alpha1.VolumeAsleep })
+		}, ""},
 		"next to the pod": {func(w *world) { w.each(func(v *v1alpha1.Volume) { w.attach(v, 2, 0) }) }, "v0:n1>n3 v1:n0>n3"},
 		"strict":          {func(w *world) { w.each(func(v *v1alpha1.Volume) { v.Spec.Locality = v1alpha1.LocalityStrict }) }, ""},
 		"another pool":    {func(w *world) { w.each(func(v *v1alpha1.Volume) { v.Spec.Pool = "other" }) }, ""},
@@ -223,6 +227,19 @@ func TestDue(t *testing.T) {
 			w.addNode("", gib)
 			w.addVolume(gib, 4).Status.State = "Asleep"
 			w.Pools[0].Status.Closed = []v1alpha1.ClosedNode{{Name: "n4", Reason: v1alpha1.ClosedNotReady}}
+		}, "", ""},
+		"asleep on a lost disk": {func(w *world) {
+			st := &w.Volumes[3].Status
+			st.State, st.Replicas[0].State = v1alpha1.VolumeAsleep, v1alpha1.ReplicaOffline
+		}, "", ""},
+		"asleep until its turn to copy": {func(w *world) {
+			st := &w.Volumes[0].Status
+			st.Move = &v1alpha1.VolumeMove{Replica: "r2", Node: "n3", Pool: "pool"}
+			w.advance(&w.Volumes[0])
+			st.State = v1alpha1.VolumeAsleep
+		}, "v1:n1>n3", ""},
+		"asleep with too few replicas": {func(w *world) {
+			w.Volumes[3].Status.State, w.Volumes[3].Spec.Replicas = v1alpha1.VolumeAsleep, 4
 		}, "", ""},
 		"follows":            {follows, "v1:n0>n3", "its turn"},
 		"from the same zone": {func(w *world) { follows(w); w.setZones("a", "b", "c", "b") }, "v1:n1>n3", "its turn"},

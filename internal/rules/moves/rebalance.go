@@ -19,6 +19,7 @@ type Plan struct {
 type Usage struct {
 	Node          string
 	Before, After float64
+	Failed        string // why a recent move to the node has failed; it gets no replica then
 }
 
 // Spread is the difference between the fullest and the emptiest node, before and after the plan.
@@ -38,7 +39,7 @@ func Rebalance(c *Cluster, pool string, tolerancePercent int32) Plan {
 	b := s.newBalancer(s.pools[pool], tolerancePercent)
 	plan := Plan{Degraded: b.pool.degraded}
 	for _, node := range slices.Sorted(maps.Keys(b.pool.sites)) {
-		plan.Nodes = append(plan.Nodes, Usage{Node: node, Before: b.pool.sites[node].usage()})
+		plan.Nodes = append(plan.Nodes, Usage{Node: node, Before: b.pool.sites[node].usage(), Failed: b.pool.sites[node].failed})
 	}
 	for m, found := b.next(); found; m, found = b.next() {
 		plan.Moves = append(plan.Moves, m)

@@ -23,7 +23,8 @@ func WhyUnsteady(v *v1alpha1.Volume) string {
 	switch {
 	case v.DeletionTimestamp != nil:
 		return "the volume is being deleted"
-	case st.State != v1alpha1.VolumeHealthy && st.State != v1alpha1.VolumeAsleep, meta.IsStatusConditionFalse(st.Conditions, v1alpha1.ConditionIntact):
+	case st.State != v1alpha1.VolumeHealthy && st.State != v1alpha1.VolumeAsleep, isDegraded(v),
+		meta.IsStatusConditionFalse(st.Conditions, v1alpha1.ConditionIntact):
 		return "the volume is not healthy"
 	case len(st.Replicas) != int(v.Spec.Replicas), slices.ContainsFunc(st.Replicas, changes), st.Change != "":
 		return "the volume's replicas are changing"
@@ -97,13 +98,18 @@ func isDegraded(v *v1alpha1.Volume) bool {
 	switch {
 	case v.DeletionTimestamp != nil:
 		return false
+	case st.State == v1alpha1.VolumeAsleep: // the state hides what is missing
+		return len(st.Replicas) < int(v.Spec.Replicas) || hasReplicaBehind(st)
 	case st.State != v1alpha1.VolumeDegraded:
 		return st.State == v1alpha1.VolumeSuspended
-	case !st.Moving() || st.Move.Replacement == "":
-		return true
 	}
+	return !st.Moving() || st.Move.Replacement == "" || hasReplicaBehind(st)
+}
+
+func hasReplicaBehind(st *v1alpha1.VolumeStatus) bool {
 	return slices.ContainsFunc(st.Replicas, func(r v1alpha1.VolumeReplica) bool {
-		return r.ID != st.Move.Replacement && r.State != v1alpha1.ReplicaInSync
+		isCopy := st.Moving() && r.ID == st.Move.Replacement
+		return !isCopy && !members.Left(st, r) && r.State != v1alpha1.ReplicaInSync
 	})
 }
 

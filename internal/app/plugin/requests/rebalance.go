@@ -52,9 +52,14 @@ func WritePlan(out io.Writer, pool string, plan moves.Plan, tolerancePercent int
 	} else {
 		fmt.Fprintf(w, "\nMoves: %d. They copy at most %s.\n", len(plan.Moves), formatGiB(bytes))
 	}
+	for _, n := range plan.Nodes {
+		if n.Failed != "" {
+			fmt.Fprintf(w, "Node %s gets no replica for up to an hour, because a move to it has failed: %s.\n", n.Node, n.Failed)
+		}
+	}
 	if after > float64(tolerancePercent)/100 {
 		fmt.Fprintf(w, "A difference of %.0f points remains. The other replicas are too large, are needed in their zone or next to their pod, "+
-			"or belong to a volume that is busy or already on the emptier nodes.\n", 100*after)
+			"or belong to a volume that is busy or cannot move to the emptier nodes.\n", 100*after)
 	}
 	if plan.Degraded != "" {
 		fmt.Fprintf(w, "No move begins while volume %s is degraded; see: kubectl cask explain %[1]s\n", plan.Degraded)

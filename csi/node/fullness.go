@@ -13,11 +13,10 @@ import (
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
-// measureWait is how long a volume that is frozen, is being trimmed or does not answer can delay
-// the report of the others.
+// measureWait is how long a volume that does not answer can delay the report of the others.
 const measureWait = time.Second
 
-// ErrNotMeasured means: the volume is busy or its target is unavailable. Try again later.
+// ErrNotMeasured means: the volume is being unmounted, or does not answer. Try again later.
 var ErrNotMeasured = errors.New("the file system cannot be measured now")
 
 // Measurement is the fullness of one attachment. It is zero if no pod can write to a file system on it.
@@ -55,7 +54,8 @@ func (s *Server) measureOne(ctx context.Context, info agent.Info, writable map[m
 		return Measurement{Err: ErrNotMeasured}
 	}
 	var f mount.Fullness
-	err = s.withoutUnmount(ctx, info.Spec.Volume, func() (err error) {
+	// Not busy: under an I/O limit, a trim or the sync before a snapshot can hold that for minutes.
+	err = withLock(ctx, &s.measuring, info.Spec.Volume, func() (err error) {
 		f, err = mount.Measure(info.Device, paths[0])
 		return err
 	})

@@ -24,7 +24,7 @@ func TestWhatIsMeasured(t *testing.T) {
 	for name, c := range map[string]struct {
 		writable []string
 		link     agent.Link
-		frozen   bool
+		busy     bool
 		want     error
 	}{
 		"in use":                     {published, connected, false, os.ErrNotExist},
@@ -32,11 +32,11 @@ func TestWhatIsMeasured(t *testing.T) {
 		"staged, or the pod's is ro": {published[:1], connected, false, nil},
 		"lost":                       {published, agent.Link{Lost: true}, false, nil},
 		"target unavailable":         {published, agent.Link{}, false, ErrNotMeasured},
-		"frozen":                     {published, connected, true, ErrNotMeasured},
+		"frozen, synced or trimmed":  {published, connected, true, os.ErrNotExist},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(Options{Mounts: anyDevice{}})
-			if c.frozen {
+			if c.busy {
 				unlock, _ := s.busy.Lock(t.Context(), "v") // it is free
 				defer unlock()
 			}
@@ -48,4 +48,41 @@ func TestWhatIsMeasured(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowUnmount has an unmount that lasts until done is closed.
+type slowUnmount struct {
+	anyDevice
+	Attacher
+	done chan struct{}
+}
+
+func (m slowUnmount) Remove(string) error {
+	<-m.done
+	return nil
+}
+
+func (slowUnmount) Get(context.Context, string) (agent.Info, bool, error) {
+	return agent.Info{}, false, nil
+}
+
+// TestNoMeasurementDuringUnmount: it would keep the mount busy.
+func TestNoMeasurementDuringUnmount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host := slowUnmount{done: make(chan struct{})}
+		s := New(Options{Mounts: host, Attacher: host})
+		unmounted := make(chan error)
+		go func() { unmounted <- s.unmount(t.Context(), unmounting{volume: "v"}) }() // ends with done
+		synctest.Wait()
+		ctx, cancel := context.WithTimeoutCause(t.Context(), measureWait, ErrNotMeasured)
+		defer cancel()
+		info := agent.Info{Spec: agent.Spec{Volume: "v"}, Device: t.TempDir() + "/device", Link: agent.Link{Connected: true}}
+		if m := s.measureOne(ctx, info, map[mount.Device][]string{{}: {"/staging", "/pod"}}); !errors.Is(m.Err, ErrNotMeasured) {
+			t.Errorf("%v, want %v", m.Err, ErrNotMeasured)
+		}
+		close(host.done)
+		if err := <-unmounted; err != nil {
+			t.Error(err)
+		}
+	})
 }

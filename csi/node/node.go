@@ -97,6 +97,7 @@ type Server struct {
 	untrimmed marks // mounted with nodiscard
 	frozen    marks
 	busy      keylock.Set // held for a volume while a piece of it is trimmed, or it is frozen or unmounted
+	measuring keylock.Set // held for a volume while it is measured or unmounted; after busy
 }
 
 // Mounts is package mount, or a stand-in for it.

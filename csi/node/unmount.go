@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/cask-storage/cask/pkg/attach/keylock"
 )
 
 // lookInterval is how often an unmount that takes long is looked after.
@@ -31,13 +33,10 @@ func (s *Server) unmount(ctx context.Context, u unmounting) error {
 	}
 	done := make(chan error, 1)
 	go func() { // waited for below
-		unlock, err := s.busy.Lock(ctx, u.volume)
-		if err == nil {
-			defer unlock()
+		done <- withLock(ctx, &s.busy, u.volume, func() error {
 			s.thawLeft(ctx, u.volume)
-			err = s.mounts.Remove(u.path)
-		}
-		done <- err
+			return withLock(ctx, &s.measuring, u.volume, func() error { return s.mounts.Remove(u.path) })
+		})
 	}()
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
@@ -85,7 +84,12 @@ func (s *Server) letGo(ctx context.Context, u unmounting) error {
 // withoutUnmount calls do while no unmount of the volume is in progress. If ctx ends first, as when
 // the target is unavailable, do goes on in the background and an unmount still waits for it.
 func (s *Server) withoutUnmount(ctx context.Context, volume string, do func() error) error {
-	unlock, err := s.busy.Lock(ctx, volume)
+	return withLock(ctx, &s.busy, volume, do)
+}
+
+// withLock calls do with the lock of a volume. If ctx ends first, do goes on and keeps the lock.
+func withLock(ctx context.Context, locks *keylock.Set, volume string, do func() error) error {
+	unlock, err := locks.Lock(ctx, volume)
 	if err != nil {
 		return context.Cause(ctx)
 	}

@@ -313,6 +313,52 @@ func TestCommandsThatWaitForMemoryEndInTime(t *testing.T) {
 	})
 }
 
+// fillMemory returns when writes have all memory of the host's connection, and more wait for it.
+func (l *limited) fillMemory() {
+	l.submitWrites(32, 1<<20)
+	waittest.For(l.t, "the writes wait", func() bool { return l.metric("queued_requests") == 8 })
+}
+
+func TestReadsPassWritesThatWaitForMemory(t *testing.T) {
+	forEachFrontend(t, func(t *testing.T, l *limited) {
+		l.fillMemory()
+		for _, size := range []int{4096, 1 << 20} {
+			if err := blocktest.Read(l.device, 0, make([]byte, size)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.checkNotWaitedOut()
+	})
+}
+
+func TestWritesPassReadsThatWaitForMemory(t *testing.T) {
+	forEachFrontend(t, func(t *testing.T, l *limited) {
+		l.process.limiter.Set(block.Limits{ReadBPS: 1})
+		for range 32 {
+			l.device.Submit(&block.Request{Op: block.OpRead, Extent: block.Extent{Len: 1 << 20}, Bufs: [][]byte{make([]byte, 1<<20)}, Done: func(*block.Request, error) {}})
+		}
+		waittest.For(t, "the reads wait", func() bool { return l.metric("queued_requests") == 8 })
+		l.submitWrites(4, 1<<20)
+		l.awaitWrites(4)
+		l.checkNotWaitedOut()
+	})
+}
+
+// An initiator gives its session up when it cannot read the new size within seconds.
+func TestHostAtItsLimitSeesGrowth(t *testing.T) {
+	forEachFrontend(t, func(t *testing.T, l *limited) {
+		l.fillMemory()
+		conns := len(l.conns)
+		l.cluster.change(func() { l.cluster.settings.Size = 2 * testSize })
+		waittest.For(t, "the host sees the size", func() bool { // an iSCSI host is told with the answer to a command
+			return blocktest.Flush(l.device) == nil && l.device.Geometry().Size == 2*testSize
+		})
+		if len(l.conns) != conns {
+			t.Error("the host has connected again")
+		}
+	})
+}
+
 func TestCopyKeepsToTheLimit(t *testing.T) {
 	first := newTarget(t, frontend.NVMe)
 	listener := listenLocal(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/pkg/iscsi"
+	"github.com/cask-storage/cask/pkg/scsi"
 )
 
 // conn is one TCP connection, and the session on it once a login succeeded.
@@ -47,12 +48,13 @@ type conn struct {
 	free     []*command
 	slots    []*command // by tag
 	byITT    map[uint32]*command
-	out      []*command       // for the writer
-	waiting  []*command       // for memory
-	bytes    int              // of data buffers, at most Limits.InflightBytes
-	ping     bool             // the writer must send one
-	farewell iscsi.AsyncEvent // the writer must send it; 0: none
-	rejects  []*iscsi.Error   // at most one for each command
+	out      []*command                // for the writer
+	waiting  []*command                // for memory
+	bytes    int                       // of data buffers, see Bounds in the package doc
+	holders  [scsi.AccessWrite + 1]int // commands that have memory, by Task.Access
+	ping     bool                      // the writer must send one
+	farewell iscsi.AsyncEvent          // the writer must send it; 0: none
+	rejects  []*iscsi.Error            // at most one for each command
 	closing  bool
 	why      error // first reason to close
 }

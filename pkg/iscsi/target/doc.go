@@ -47,6 +47,8 @@
 //
 // See Limits. A data buffer is allocated after the command's length was checked, and
 // only while the connection holds less than Limits.InflightBytes. Further commands wait
-// without a buffer. Unsolicited data is not counted: at most Limits.FirstBurst for each
-// of Limits.QueueDepth commands.
+// without a buffer. The only read, the only write and the only other command of a
+// connection never wait, so that a Device that delays one kind does not delay the others.
+// Unsolicited data is not counted: at most Limits.FirstBurst for each of
+// Limits.QueueDepth commands.
 package target

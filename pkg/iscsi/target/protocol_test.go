@@ -521,7 +521,7 @@ func TestRoomOfTheAborted(t *testing.T) {
 	p, _, err := s.Recv()
 	must(t, err)
 	data := pdu(s, p.Uint32(iscsi.AtTTT), pattern(512, 3))
-	must(t, s.Send(iscsitest.Command{CDB: blocks(scsi.Read10, 0, 1), LUN: 1, Flags: iscsi.FlagFinal | iscsi.FlagRead, EDTL: 512, ITT: 6}))
+	must(t, s.Send(iscsitest.Command{CDB: blocks(scsi.Write10, 0, 1), LUN: 1, Flags: iscsi.FlagFinal | iscsi.FlagWrite, EDTL: 512, ITT: 6}))
 	_, err = s.Conn.Write(data[:300])
 	must(t, err)
 	waittest.For(t, "the reader has the header", func() bool { return r.IsReadingData(5) })
@@ -535,7 +535,7 @@ func TestRoomOfTheAborted(t *testing.T) {
 	if st, _, _ := outcome(t, s); st != scsi.TaskAborted {
 		t.Errorf("the write that was aborted: %v", st)
 	}
-	if st, sense, in := outcome(t, s); st != scsi.Good || len(in) != 512 {
-		t.Errorf("the read that waited: %v, %v", st, sense)
+	if p, _, err := s.Recv(); err != nil || p.Opcode() != iscsi.OpR2T || p.ITT() != 6 {
+		t.Errorf("the write that waited: %v, %v", p, err)
 	}
 }

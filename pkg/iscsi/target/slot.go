@@ -1,6 +1,8 @@
 package target
 
 import (
+	"slices"
+
 	"github.com/cask-storage/cask/pkg/iscsi"
 	"github.com/cask-storage/cask/pkg/scsi"
 	"github.com/cask-storage/cask/pkg/scsi/lun"
@@ -107,7 +109,10 @@ func (c *conn) freeLocked(cmd *command) {
 		cmd.bufs[i], cmd.vec[i] = nil, nil
 	}
 	cmd.task.Release()
-	c.bytes -= cmd.room
+	if cmd.room > 0 {
+		c.bytes -= cmd.room
+		c.holders[cmd.task.Access()]--
+	}
 	cmd.room = 0
 	cmd.text = nil
 	cmd.state, cmd.held = idle, false
@@ -131,9 +136,9 @@ func (c *conn) leaveWindowLocked(cmd *command) {
 func (c *conn) reserveMemory(cmd *command, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.waiting) == 0 && (c.bytes+n <= c.t.cfg.Limits.InflightBytes || c.bytes == 0) {
+	if len(c.waiting) == 0 && c.bytes+n <= c.t.cfg.Limits.InflightBytes || c.isAloneLocked(cmd) {
 		cmd.room = n
-		c.bytes += n
+		c.holdLocked(cmd)
 		return true
 	}
 	if c.releaseLocked(cmd) {
@@ -143,6 +148,16 @@ func (c *conn) reserveMemory(cmd *command, n int) bool {
 	return false
 }
 
+// isAloneLocked reports that no command of the same kind (reads, writes, others) has memory. Then
+// cmd does not wait for other kinds, which the device may delay for seconds.
+func (c *conn) isAloneLocked(cmd *command) bool { return c.holders[cmd.task.Access()] == 0 }
+
+// holdLocked counts the memory of a command until freeLocked.
+func (c *conn) holdLocked(cmd *command) {
+	c.bytes += cmd.room
+	c.holders[cmd.task.Access()]++
+}
+
 // nextWaiting returns the next waiting command if there is memory for it now, else nil.
 func (c *conn) nextWaiting() *command {
 	c.mu.Lock()
@@ -150,13 +165,15 @@ func (c *conn) nextWaiting() *command {
 	if len(c.waiting) == 0 {
 		return nil
 	}
-	cmd := c.waiting[0]
-	if c.bytes+cmd.room > c.t.cfg.Limits.InflightBytes && c.bytes > 0 {
-		return nil
+	i := 0
+	if c.bytes+c.waiting[0].room > c.t.cfg.Limits.InflightBytes {
+		if i = slices.IndexFunc(c.waiting, c.isAloneLocked); i < 0 {
+			return nil
+		}
 	}
-	c.bytes += cmd.room
+	cmd := c.waiting[i]
+	c.holdLocked(cmd)
 	cmd.state, cmd.held = receiving, true
-	c.waiting[0] = nil
-	c.waiting = c.waiting[1:]
+	c.waiting = slices.Delete(c.waiting, i, i+1)
 	return cmd
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cask-storage/cask/pkg/nvme"
 	"github.com/cask-storage/cask/pkg/nvme/dhchap"
+	"github.com/cask-storage/cask/pkg/nvme/reservation"
 	"github.com/cask-storage/cask/pkg/nvme/tcp"
 )
 
@@ -48,10 +49,11 @@ type conn struct {
 	depth   int // entries of the queue
 	busy    int // commands that the host has outstanding
 	free    []*command
-	slots   []*command // by tag
-	out     []*command // for the writer
-	waiting []*command // for memory
-	bytes   int        // of data in memory, at most Limits.InflightBytes
+	slots   []*command                 // by tag
+	out     []*command                 // for the writer
+	waiting []*command                 // for memory
+	bytes   int                        // of data in memory, see Bounds in the package doc
+	holders [reservation.Write + 1]int // commands that have memory, by command.kind
 	closing bool
 	term    []byte // TermReq to send last
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cask-storage/cask/pkg/nvme"
+	"github.com/cask-storage/cask/pkg/nvme/reservation"
 	"github.com/cask-storage/cask/pkg/nvme/tcp"
 )
 
@@ -106,23 +107,35 @@ func (c *conn) reserveMemory(cmd *command) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.waiting) > 0 || !c.reserveLocked(cmd) {
+	if len(c.waiting) > 0 && !c.isAloneLocked(cmd) || !c.reserveLocked(cmd) {
 		c.waiting = append(c.waiting, cmd)
 		return false
 	}
 	return true
 }
 
+// kind tells reads, writes and other commands apart.
+func (cmd *command) kind() reservation.Access {
+	access, _ := accessOf(cmd.sqe.Opcode())
+	return access
+}
+
+// isAloneLocked reports that no command of the same kind has memory. Then cmd does not wait for
+// other kinds, which the device may delay for seconds.
+func (c *conn) isAloneLocked(cmd *command) bool { return c.holders[cmd.kind()] == 0 }
+
 // reserveLocked reserves memory if the limits allow it. A connection that holds
 // nothing always gets it, so that others who hold much do not block it.
 func (c *conn) reserveLocked(cmd *command) bool {
 	l := &c.t.cfg.Limits
 	n := int(cmd.room)
-	if c.bytes > 0 && (c.bytes+n > l.InflightBytes || c.t.held.Load()+int64(n) > int64(l.TotalBytes)) {
+	full := c.bytes+n > l.InflightBytes && !c.isAloneLocked(cmd)
+	if c.bytes > 0 && (full || c.t.held.Load()+int64(n) > int64(l.TotalBytes)) {
 		return false
 	}
 	cmd.counted = true
 	c.bytes += n
+	c.holders[cmd.kind()]++
 	c.t.held.Add(int64(n))
 	return true
 }

@@ -65,6 +65,8 @@
 // only while the connection holds less than Limits.InflightBytes and all connections
 // together less than Limits.TotalBytes. Further commands wait without a buffer. A
 // connection may always hold the data of one command, so that others cannot block it.
+// InflightBytes does not hold up the only read, the only write or the only other command
+// of a connection, so that a Device that delays one kind does not delay the others.
 // In-capsule data (at most 64 KiB) and the data of Fabrics commands (at most 4 KiB) are
 // not counted; there is one of them for each queue entry. When Limits.Connections are
 // open, a new connection replaces the oldest one that has not connected its queue yet.

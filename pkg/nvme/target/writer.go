@@ -1,6 +1,8 @@
 package target
 
 import (
+	"slices"
+
 	"github.com/cask-storage/cask/pkg/nvme"
 	"github.com/cask-storage/cask/pkg/nvme/tcp"
 )
@@ -170,19 +172,20 @@ func (w *writer) release() {
 	for i, cmd := range w.sent {
 		if cmd.counted {
 			c.bytes -= int(cmd.room)
+			c.holders[cmd.kind()]--
 			c.t.held.Add(-int64(cmd.room))
 		}
 		c.free = append(c.free, cmd)
 		w.sent[i] = nil
 	}
 	w.sent = w.sent[:0]
-	for len(c.waiting) > 0 {
-		cmd := c.waiting[0]
-		if !c.reserveLocked(cmd) {
-			return
+	first := true
+	c.waiting = slices.DeleteFunc(c.waiting, func(cmd *command) bool {
+		if (first || c.isAloneLocked(cmd)) && c.reserveLocked(cmd) {
+			w.started = append(w.started, cmd)
+			return true
 		}
-		w.started = append(w.started, cmd)
-		c.waiting[0] = nil
-		c.waiting = c.waiting[1:]
-	}
+		first = false
+		return false
+	})
 }

@@ -101,6 +101,9 @@ func (t *Task) Prepare(n *Nexus, c Command) (Need, bool) {
 	return t.need, true
 }
 
+// Access tells how the command uses the unit. It is valid after Prepare has returned true.
+func (t *Task) Access() scsi.Access { return t.desc.Access }
+
 func (t *Task) reset(n *Nexus, c Command) {
 	t.Command, t.n, t.u, t.at, t.desc = c, n, nil, 0, nil
 	t.Status, t.Sense, t.In, t.Gone, t.Preempted = scsi.Good, scsi.Sense{}, nil, nil, nil

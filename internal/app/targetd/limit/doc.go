@@ -29,7 +29,8 @@
 //	its session ends, or the target is fenced     fails in the device below
 //	its device is closed                          fails with block.ErrClosed
 //
-// A request that is executed early still counts, so later ones wait longer.
+// A request that is executed early counts for the limits of its own queue, but not for shared ones.
+// So the other queue keeps its turns while a host has more in flight than block.MaxDelay allows for.
 //
 // # Concurrency
 //

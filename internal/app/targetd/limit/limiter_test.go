@@ -274,6 +274,20 @@ func TestRequestWithoutCommandWaitsAtMostMaxDelay(t *testing.T) {
 	})
 }
 
+// So many writes are in flight that they pass by their age. Reads still get their turns.
+func TestOverdueWritesDoNotStopReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		below := &counting{latency: time.Millisecond}
+		d := New(block.Limits{BPS: block.MinBPS}).Wrap(below)
+		defer start(t, d, load{block.OpWrite, mib, 512}, load{block.OpRead, 4096, 1})()
+		time.Sleep(time.Minute)
+		reads, writes := below.ops[block.OpRead].Load(), below.ops[block.OpWrite].Load()
+		time.Sleep(time.Minute)
+		checkNear(t, "reads", float64(below.ops[block.OpRead].Load()-reads)/60, block.MinBPS/float64(mib), 0.05)
+		checkNear(t, "writes", float64(below.ops[block.OpWrite].Load()-writes)/60, 512/block.MaxDelay.Seconds(), 0.05)
+	})
+}
+
 func chooseLimits(rng *rand.Rand) block.Limits {
 	rate := func(least uint64) uint64 { return []uint64{0, 0, least, least + rng.Uint64N(20*least)}[rng.IntN(4)] }
 	return block.Limits{IOPS: rate(block.MinIOPS), ReadIOPS: rate(block.MinIOPS), WriteIOPS: rate(block.MinIOPS),

@@ -119,7 +119,7 @@ func (s *schedule) takeExceptions(now instant, out []waiter) []waiter {
 			case w.isAbandoned():
 			case w.isDue(now):
 				l.early++
-				s.charge(now, w.request)
+				l.charge(now, w.request) // debt at a shared limit would stop the other lane for block.MaxDelay
 			default:
 				return false
 			}

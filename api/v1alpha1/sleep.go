@@ -27,7 +27,16 @@ const (
 	TaskRepair  = "Repair"  // replicas are rebuilt, moved or removed, or a linked clone copies its source
 	TaskCompare = "Compare" // the replicas are compared
 	TaskScrub   = "Scrub"   // they are scrubbed and compared
+	TaskDrop    = "Drop"    // deleted snapshots are dropped
 )
+
+// ReasonNodeTainted is the reason of ConditionPodsReady, or of a sleeping replica, when a taint keeps
+// the replica's pod off its node.
+const ReasonNodeTainted = "NodeTainted"
+
+// ReasonServiceRefused is the reason of ConditionPlaced when the API server does not create a Service
+// of the volume. It then cannot start or wake.
+const ReasonServiceRefused = "ServiceRefused"
 
 // VolumeSleep says whether a volume has pods, and why. Written by the operator.
 type VolumeSleep struct {
@@ -41,7 +50,7 @@ type VolumeSleep struct {
 	// Explanation of the reason.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// Work that the volume was woken for in its turn: Repair, Compare or Scrub.
+	// Work that the volume was woken for in its turn: Repair, Compare, Scrub or Drop.
 	// +optional
 	Task string `json:"task,omitempty"`
 	// Start of the latest period in which the volume was not in use.

@@ -20,6 +20,7 @@ import (
 //	------------------------------------  ----------------------------------------------------
 //	a node, pool or disk is away          The replica is Offline and Healthy is False. The volume
 //	                                      sleeps on: the replica misses nothing.
+//	... and too few replicas are left     Serving is False, as it would be with a target.
 //	... and minVoters is below half       It wakes, because only a target can take the vote away.
 //	the replica is lost for good          Another is placed, and the volume wakes to rebuild it.
 //	an extent is missing or damaged       It wakes, and its target finds out the rest.
@@ -61,6 +62,7 @@ func (p *pass) reviewSleepingReplicas() {
 func (p *pass) whyAway(r v1alpha1.VolumeReplica) causes.Cause {
 	report, reported := poolNode(p.poolOf(r), r.Node)
 	n, place := p.node(r.Node), causes.OfPlace(report, r)
+	_, hasDisk := report.Disk(r.Disk)
 	switch {
 	case n == nil:
 		return causes.Cause{Reason: LeavingNodeGone, What: "its node is not in the cluster"}
@@ -70,8 +72,13 @@ func (p *pass) whyAway(r v1alpha1.VolumeReplica) causes.Cause {
 		return causes.Cause{Reason: "PoolNotReady", What: "StoragePool " + r.Pool + " has no report from its node"}
 	case place.Reason != "":
 		return place
+	case r.Disk != "" && !hasDisk:
+		return causes.Cause{Reason: LeavingDiskLost, What: "its disk is no longer in StoragePool " + r.Pool}
 	case report.Search != nil && slices.Contains(report.Search.Missing, ioc.Replica{Volume: p.Volume.Name, ID: r.ID}.ExtentName()):
 		return causes.Cause{Reason: reasonExtentMissing, What: "its extent is missing or damaged"}
+	}
+	if taint := p.describeTaint(r); taint != "" && !forGood(n) { // that is a drain
+		return causes.Cause{Reason: v1alpha1.ReasonNodeTainted, What: "its node " + taint}
 	}
 	return causes.Cause{}
 }
@@ -96,6 +103,13 @@ func (p *pass) reportSleepingHealth() {
 	p.want.InSync, p.want.Voting = fmt.Sprintf("%d/%d", inSync, max(inSync, wanted)), fmt.Sprintf("%d/%d", votersInSync, len(p.want.Voters))
 }
 
+// canWake reports whether a target could serve from the replicas that can start.
+func (p *pass) canWake() bool {
+	return members.CanServeFrom(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, func(node string) bool {
+		return slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.Node == node && r.State == v1alpha1.ReplicaInSync })
+	})
+}
+
 // allowDrains records the drained nodes that the volume can do without.
 func (p *pass) allowDrains() {
 	s := p.want.Sleep
@@ -109,12 +123,15 @@ func (p *pass) allowDrains() {
 
 // wakesWithout reports whether a target could serve from the sound replicas on other nodes than these.
 func (p *pass) wakesWithout(nodes []string) bool {
-	return members.CanServeFrom(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, func(node string) bool {
+	return !p.sleptInBackup() && members.CanServeFrom(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, func(node string) bool {
 		return !slices.Contains(nodes, node) && slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool {
 			return r.Node == node && r.Leaving == "" && members.Votes(p.want, r) && p.lost(r) == "" && p.whyAway(r).Reason == ""
 		})
 	})
 }
+
+// sleptInBackup reports whether the status is from a backup, and no target has checked it yet.
+func (p *pass) sleptInBackup() bool { return p.want.Sleep.Since.Before(&p.Volume.CreationTimestamp) }
 
 // sleepingDrainStep is what is done about a replica of a sleeping volume on a drained node.
 func (p *pass) sleepingDrainStep(r v1alpha1.VolumeReplica) step {
@@ -130,7 +147,7 @@ func (p *pass) findLoss() need {
 	if !p.want.Asleep() {
 		return need{}
 	}
-	if p.want.Sleep.Since.Before(&p.Volume.CreationTimestamp) {
+	if p.sleptInBackup() {
 		return needInTurn(v1alpha1.TaskRepair, "Restored", "its status is from a backup, so a target must check the replicas")
 	}
 	mayShrink := members.Floor(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}) <= len(p.want.Voters)/2

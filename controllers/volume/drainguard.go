@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/members"
 )
 
@@ -23,7 +24,9 @@ func (p *pass) guardPods() {
 	var held, needed []string
 	if p.stays() {
 		for _, d := range p.drains() {
-			if d.Step > letOneGo {
+			// A stopped Deployment waits for its pod, so the replica could never start again. The node's guard holds the drain.
+			stopped := p.Deployments[resources.ReplicaName(p.Volume.Name, d.Replica)].DeletionTimestamp != nil
+			if d.Step > letOneGo && !stopped {
 				held = append(held, d.Replica)
 			}
 		}

@@ -117,7 +117,7 @@ func (p *pass) lost(r v1alpha1.VolumeReplica) string {
 
 // passed reports whether d has elapsed. If not, it schedules a pass for that time.
 func (p *pass) passed(since time.Time, d time.Duration) bool {
-	left := d - p.Now.Sub(since)
+	left := since.Add(d).Sub(p.Now)
 	if left > 0 {
 		p.again(left)
 	}

@@ -30,7 +30,7 @@ func needInTurn(task, reason, format string, args ...any) need {
 
 // findNeed returns the first reason to be awake. Those that cannot wait come first.
 func (p *pass) findNeed() need {
-	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findCheck}
+	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findDeletedSnapshot, p.findCheck}
 	if !p.want.Asleep() {
 		all = append(all, p.findFault, p.findFragileQuorum, p.findRecentUse)
 	}
@@ -80,25 +80,34 @@ func (p *pass) findRequest() need {
 }
 
 func (p *pass) findSnapshotWork() need {
-	var names []string
+	if names := p.nameSnapshots(awaitsTarget); names != nil {
+		return needNow("Snapshot", "snapshot %s is taken or compared", slices.Min(names))
+	}
+	return need{}
+}
+
+// findDeletedSnapshot looks for a snapshot to drop. No one waits for that, and many come at once.
+func (p *pass) findDeletedSnapshot() need {
+	if names := p.nameSnapshots(func(x *v1alpha1.Snapshot) bool { return x.Status.Releasing && !x.Status.Released }); names != nil {
+		return needInTurn(v1alpha1.TaskDrop, "Snapshot", "snapshot %s must be dropped", slices.Min(names))
+	}
+	return need{}
+}
+
+func (p *pass) nameSnapshots(matches func(*v1alpha1.Snapshot) bool) (names []string) {
 	for i := range p.neighbors.snapshots {
-		if x := &p.neighbors.snapshots[i]; awaitsTarget(x) {
+		if x := &p.neighbors.snapshots[i]; matches(x) {
 			names = append(names, x.Name)
 		}
 	}
-	if len(names) == 0 {
-		return need{}
-	}
-	return needNow("Snapshot", "snapshot %s is taken, compared or dropped", slices.Min(names))
+	return names
 }
 
-// awaitsTarget reports whether a Snapshot asks the target for something (authority/kube).
+// awaitsTarget reports whether a Snapshot asks the target to take or compare it (authority/kube).
 func awaitsTarget(x *v1alpha1.Snapshot) bool {
 	switch {
-	case x.Status.Released:
+	case x.Status.Releasing, x.Status.Released:
 		return false
-	case x.Status.Releasing:
-		return true
 	case x.Taken():
 		since, err := strconv.ParseUint(x.Annotations[v1alpha1.AnnotationCompare], 10, 62)
 		return err == nil && (x.Status.Difference == nil || x.Status.Difference.Since != int64(since))
@@ -150,9 +159,9 @@ func (p *pass) findCheck() need {
 	}
 	switch {
 	case (p.want.Asleep() || task == v1alpha1.TaskScrub) && p.passed(scrubbed.Time, scrubEvery):
-		return p.checkIfWhole(need{"Scrub", "a scrub is due", v1alpha1.TaskScrub, !p.passed(scrubbed.Time, scrubEvery+maxRoomDelay)})
+		return p.checkIfWhole(needInTurn(v1alpha1.TaskScrub, "Scrub", "a scrub is due"), scrubbed.Add(scrubEvery))
 	case (p.want.Asleep() || task == v1alpha1.TaskScrub || task == v1alpha1.TaskCompare) && len(p.want.Voters) > 1 && p.passed(compared.Time, interval):
-		return p.checkIfWhole(need{"Comparison", "a comparison is due", v1alpha1.TaskCompare, !p.passed(compared.Time, interval+maxRoomDelay)})
+		return p.checkIfWhole(needInTurn(v1alpha1.TaskCompare, "Comparison", "a comparison is due"), compared.Add(interval))
 	}
 	return need{}
 }
@@ -161,8 +170,13 @@ func (p *pass) findCheck() need {
 // stays awake until it returns.
 const maxCheckDelay = 24 * time.Hour
 
-// checkIfWhole puts a check off while a replica of a sleeping volume has been away for a short time.
-func (p *pass) checkIfWhole(check need) need {
+// checkIfWhole puts a check off for a short time while a replica of a sleeping volume is away, or
+// its node is drained.
+func (p *pass) checkIfWhole(check need, due time.Time) need {
+	if p.want.Asleep() && len(p.want.Sleep.Drained) > 0 && !p.passed(due, maxCheckDelay) {
+		return need{}
+	}
+	check.yields = !p.passed(due, maxRoomDelay)
 	for _, c := range p.want.Conditions {
 		if p.want.Asleep() && c.Type == v1alpha1.ConditionHealthy && c.Status == metav1.ConditionFalse && !p.passed(c.LastTransitionTime.Time, maxCheckDelay) {
 			return need{}
@@ -183,7 +197,7 @@ func (p *pass) findFault() need {
 	}
 	for _, r := range p.inUse() {
 		if n := p.node(r.Node); r.State != v1alpha1.ReplicaInSync || p.whyAway(r).Reason != "" || beingEmptied(n) {
-			return needNow("NotHealthy", "replica %s is not in sync, or its node is not ready or is cordoned", r.ID)
+			return needNow("NotHealthy", "replica %s is not in sync, or its node is not ready, cordoned or tainted", r.ID)
 		}
 	}
 	if !falling && (p.want.State != v1alpha1.VolumeHealthy || !p.hasLiveTarget()) || p.want.Exposed > 0 {

@@ -22,6 +22,8 @@ import (
 
 // guardState is everything that the decision about a node's guard depends on.
 type guardState struct {
+	settings resources.Settings
+
 	now     time.Time
 	nodes   []corev1.Node
 	pools   []v1alpha1.StoragePool
@@ -35,7 +37,7 @@ func (g guardState) needsGuard(n *corev1.Node) bool {
 	for i := range g.volumes {
 		v := &g.volumes[i]
 		s := &State{Now: g.now, Volume: v, Nodes: g.nodes, Pools: g.pools, Pods: g.pods[v.Name], Budget: g.budgets[v.Name]}
-		if (&pass{State: s, want: &v.Status}).holdsNode(n) {
+		if (&pass{State: s, settings: g.settings, want: &v.Status}).holdsNode(n) {
 			return true
 		}
 	}

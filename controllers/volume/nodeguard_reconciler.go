@@ -122,7 +122,7 @@ func (r guardReconciler) readState(ctx context.Context, from client.Reader, name
 			return guardState{}, fmt.Errorf("read %T: %w", list, err)
 		}
 	}
-	g := guardState{now: time.Now(), nodes: nodes.Items, pools: pools.Items}
+	g := guardState{settings: r.settings, now: time.Now(), nodes: nodes.Items, pools: pools.Items}
 	var err error
 	if g.volumes, err = listVolumesNear(ctx, from, g.findGuarded(name)); err != nil {
 		return guardState{}, err

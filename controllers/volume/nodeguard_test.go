@@ -17,7 +17,7 @@ import (
 func (b *bench) wantGuards(want ...string) {
 	b.Helper()
 	g := guardState{now: b.s.Now, nodes: b.s.Nodes, pools: b.s.Pools, volumes: []v1alpha1.Volume{*b.s.Volume}, pods: map[string][]corev1.Pod{"pvc-1": b.s.Pods},
-		budgets: map[string]*policyv1.PodDisruptionBudget{"pvc-1": b.s.Budget}}
+		budgets: map[string]*policyv1.PodDisruptionBudget{"pvc-1": b.s.Budget}, settings: b.settings}
 	var got []string
 	for i := range g.nodes {
 		if g.needsGuard(&g.nodes[i]) {

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/placement"
 )
 
@@ -21,7 +22,7 @@ const (
 	ReasonInsufficientCapacity  = "InsufficientCapacity"
 	ReasonInsufficientResources = "InsufficientResources"
 	ReasonNoServiceAddresses    = "NoServiceAddresses"
-	ReasonServiceRefused        = "ServiceRefused"
+	ReasonServiceRefused        = v1alpha1.ReasonServiceRefused
 )
 
 // ExtentSize is what a replica of a volume of so many bytes takes of its pool.

@@ -33,8 +33,9 @@ import (
 
 // Reasons of the conditions Serving and PodsReady.
 const (
-	reasonAsleep = "Asleep"
-	reasonWaking = "Waking"
+	reasonAsleep     = "Asleep"
+	reasonWaking     = "Waking"
+	reasonCannotWake = "CannotWake"
 )
 
 // reconcileSleep moves the volume through the phases. It reports whether the volume is to have pods.
@@ -82,6 +83,9 @@ func (p *pass) timestamp() metav1.Time { return metav1.NewTime(p.Now.Truncate(ti
 func (p *pass) trackUse() {
 	s, v := p.want.Sleep, p.Volume
 	lasts := s.UnusedSince != nil && s.UnusedUntil == nil
+	if p.want.Asleep() {
+		s.Generation = v.Generation // without a target, a change of the spec hides no use
+	}
 	switch {
 	case v.InUse() || v.RollingBack() || repairing(v):
 		s.Task = ""
@@ -131,11 +135,14 @@ func (p *pass) stopPods() {
 	}
 }
 
-// reportAsleep leaves Serving unknown: False is an outage to alerts and to Kubernetes.
+// reportAsleep leaves Serving unknown while the volume can wake: False is an outage to alerts and to Kubernetes.
 func (p *pass) reportAsleep() {
 	p.want.State = v1alpha1.VolumeAsleep
 	p.want.Target.Pod, p.want.Target.Node, p.want.Target.Zone = "", "", ""
 	p.finding(v1alpha1.ConditionServing, metav1.ConditionUnknown, reasonAsleep, "nothing uses the volume, so it has no target; it wakes when it is needed")
+	if !p.canWake() {
+		p.finding(v1alpha1.ConditionServing, metav1.ConditionFalse, reasonCannotWake, "the volume sleeps, and too many of its replicas are offline for it to wake; bring them back")
+	}
 	p.finding(v1alpha1.ConditionPodsReady, metav1.ConditionTrue, reasonAsleep, "the volume needs no pods")
 }
 
@@ -168,7 +175,7 @@ func (p *pass) hasLiveTarget() bool {
 }
 
 // Volumes wake for tasks in turns, so that a lost node or a due scrub does not start all of them
-// at once. Checks have fewer turns, so they cannot delay repairs.
+// at once. Repairs have more turns, so the other tasks cannot delay them.
 const (
 	repairsPerNode = 4
 	checksPerNode  = 2

@@ -137,7 +137,7 @@ func TestWhatWakes(t *testing.T) {
 		}, "Growth", ""},
 		"a taken snapshot":    {takenSnapshot(func(*v1alpha1.Snapshot) {}), "", ""},
 		"a new snapshot":      {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Status = v1alpha1.SnapshotStatus{} }), "Snapshot", ""},
-		"a deleted snapshot":  {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Status.Releasing = true }), "Snapshot", ""},
+		"a deleted snapshot":  {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Status.Releasing = true }), "Snapshot", "Drop"},
 		"a compared snapshot": {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Annotations = map[string]string{v1alpha1.AnnotationCompare: "3"} }), "Snapshot", ""},
 		"a clone":             {func(b *bench) { b.s.neighbors.awakeCopies = []string{"pvc-2"} }, "CloneReads", ""},
 		"fewer replicas":      {func(b *bench) { b.s.Volume.Spec.Replicas = 2 }, "ReplicaLeaves", "Repair"},

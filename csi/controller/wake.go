@@ -59,8 +59,10 @@ func (s *Server) whyNotAwake(v *v1alpha1.Volume) string {
 	if v.Status.SleepPhase() != v1alpha1.PhaseWaking {
 		return "the operator has not begun to wake it; check that cask-operator runs in namespace " + s.opt.Namespace
 	}
-	for _, typ := range []string{v1alpha1.ConditionSecret, v1alpha1.ConditionPeers, v1alpha1.ConditionPodsReady, v1alpha1.ConditionServing} {
-		if c := meta.FindStatusCondition(v.Status.Conditions, typ); c != nil && c.Status == metav1.ConditionFalse {
+	for _, typ := range []string{v1alpha1.ConditionPlaced, v1alpha1.ConditionSecret, v1alpha1.ConditionPeers, v1alpha1.ConditionReachable,
+		v1alpha1.ConditionPodsReady, v1alpha1.ConditionServing} {
+		c := meta.FindStatusCondition(v.Status.Conditions, typ)
+		if c != nil && c.Status == metav1.ConditionFalse && (typ != v1alpha1.ConditionPlaced || c.Reason == v1alpha1.ReasonServiceRefused) {
 			return c.Reason + ": " + c.Message
 		}
 	}

@@ -30,3 +30,20 @@ func TestPublishWaitsForWakeUp(t *testing.T) {
 		}
 	}
 }
+
+// A volume that wakes needs new Services for its replicas, and its former address.
+func TestPublishNamesMissingService(t *testing.T) {
+	for _, c := range []struct{ typ, reason, want string }{
+		{v1alpha1.ConditionPlaced, "ServiceRefused", "ServiceRefused"},
+		{v1alpha1.ConditionReachable, "ServiceMissing", "ServiceMissing"},
+		{v1alpha1.ConditionPlaced, "InsufficientCapacity", "Waking"}, // it starts without the further replica
+	} {
+		f := newFixture(t, append(nodes(), made(func(v *v1alpha1.Volume) {
+			v.Status.Sleep = &v1alpha1.VolumeSleep{Phase: v1alpha1.PhaseWaking}
+			meta.SetStatusCondition(&v.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionServing, Status: metav1.ConditionFalse, Reason: "Waking"})
+			meta.SetStatusCondition(&v.Status.Conditions, metav1.Condition{Type: c.typ, Status: metav1.ConditionFalse, Reason: c.reason})
+		}))...)
+		_, err := f.ControllerPublishVolume(t.Context(), publishRequest("a"))
+		f.wantError(err, codes.Unavailable, c.want)
+	}
+}

@@ -987,7 +987,7 @@ spec:
                     type: string
                   task:
                     description: 'Work that the volume was woken for in its turn:
-                      Repair, Compare or Scrub.'
+                      Repair, Compare, Scrub or Drop.'
                     type: string
                   unusedSince:
                     description: Start of the latest period in which the volume was

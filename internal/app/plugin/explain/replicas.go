@@ -89,7 +89,7 @@ func (f *Facts) replicaCause(r v1alpha1.VolumeReplica) (cause, next string) {
 		return c.What, c.Next
 	}
 	if f.Volume.Status.Asleep() {
-		return said(r, "it gets its data when the volume wakes"), "wait: the volume wakes for that when it has its turn"
+		return sleepingReplicaCause(r)
 	}
 	pod := f.replicaPod(r.ID)
 	if pod == nil {

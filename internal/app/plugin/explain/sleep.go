@@ -45,6 +45,14 @@ func sleepFindings(f *Facts) []Finding {
 	return nil
 }
 
+// sleepingReplicaCause is about a replica of a sleeping volume whose node and pool work.
+func sleepingReplicaCause(r v1alpha1.VolumeReplica) (cause, next string) {
+	if r.Reason == v1alpha1.ReasonNodeTainted {
+		return r.Message, "remove the taint, or add a toleration to StoragePool " + r.Pool
+	}
+	return said(r, "it gets its data when the volume wakes"), "wait: the volume wakes for that when it has its turn"
+}
+
 // resting reports whether a volume lacks its target on purpose.
 func resting(v *v1alpha1.Volume) bool {
 	return v.Status.Asleep() || v.Status.SleepPhase() == v1alpha1.PhaseFallingAsleep

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -139,6 +140,8 @@ func (p *pass) stopPods() {
 func (p *pass) reportAsleep() {
 	p.want.State = v1alpha1.VolumeAsleep
 	p.want.Target.Pod, p.want.Target.Node, p.want.Target.Zone = "", "", ""
+	meta.RemoveStatusCondition(&p.want.Conditions, v1alpha1.ConditionBusy)
+	meta.RemoveStatusCondition(&p.want.Conditions, v1alpha1.ConditionThrottled)
 	p.finding(v1alpha1.ConditionServing, metav1.ConditionUnknown, reasonAsleep, "nothing uses the volume, so it has no target; it wakes when it is needed")
 	if !p.canWake() {
 		p.finding(v1alpha1.ConditionServing, metav1.ConditionFalse, reasonCannotWake, "the volume sleeps, and too many of its replicas are offline for it to wake; bring them back")
@@ -180,8 +183,10 @@ const (
 	repairsPerNode = 4
 	checksPerNode  = 2
 	// maxTurn keeps a task that cannot end from blocking the others forever.
-	maxTurn           = 30 * time.Minute
-	recheckWakeTurn   = 5 * time.Second
+	maxTurn = 30 * time.Minute
+	// Each pass reads Secrets, and the checks of all volumes can be due at once.
+	recheckRepairTurn = 5 * time.Second
+	recheckCheckTurn  = 2 * time.Minute
 	recheckRoomToWake = 10 * time.Minute
 )
 
@@ -190,9 +195,9 @@ func (p *pass) takeWakeTurn(n need) bool {
 	if n.task == "" {
 		return true
 	}
-	limit := checksPerNode
+	limit, recheck := checksPerNode, recheckCheckTurn
 	if n.task == v1alpha1.TaskRepair {
-		limit = repairsPerNode
+		limit, recheck = repairsPerNode, recheckRepairTurn
 	}
 	busy := map[string]int{}
 	for _, other := range p.neighbors.tasks {
@@ -203,7 +208,7 @@ func (p *pass) takeWakeTurn(n need) bool {
 		}
 	}
 	if slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return busy[r.Node] >= limit }) {
-		p.again(recheckWakeTurn)
+		p.again(recheck)
 		return false
 	}
 	if n.yields && !p.hasRoomToWake() {

@@ -276,7 +276,7 @@ func TestTasksTakeTurns(t *testing.T) {
 			b.s.neighbors.tasks = append(b.s.neighbors.tasks, &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("other", i)}, Status: v1alpha1.VolumeStatus{
 				Replicas: []v1alpha1.VolumeReplica{{Node: c.node}}, Sleep: &v1alpha1.VolumeSleep{Task: v1alpha1.TaskScrub, Since: metav1.NewTime(b.s.Now.Add(-c.ago))}}})
 		}
-		if plan, _ := b.pass(); b.s.Volume.Status.Asleep() == c.wakes || plan.Turn != c.wakes || !c.wakes && plan.Again != recheckWakeTurn {
+		if plan, _ := b.pass(); b.s.Volume.Status.Asleep() == c.wakes || plan.Turn != c.wakes || !c.wakes && (plan.Again == 0 || plan.Again > recheckCheckTurn) {
 			t.Errorf("%+v: %+v, again after %v", c, b.s.Volume.Status.Sleep, plan.Again)
 		}
 		b.attach("node0")

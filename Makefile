@@ -153,6 +153,10 @@ bench-compare: ## this tree compared with another commit, by benchstat (BASE=rev
 bench-limits: ## rates under I/O limits, and the latency of a neighbour with and without them
 	@hack/bench.sh limits
 
+.PHONY: bench-idle
+bench-idle: ## CPU time and memory of an attached volume without requests (BENCH_VOLUMES=3): three minutes
+	@hack/bench.sh idle
+
 .PHONY: vm-nvme
 vm-nvme: ## Debian's kernel against the NVMe/TCP target, in a VM: three to ten minutes
 	@hack/setup.sh --vm

@@ -1,11 +1,12 @@
 #!/bin/bash
-# bench.sh [compare|limits]: what volumes cost on this machine (see hack/bench); results
+# bench.sh [compare|limits|idle]: what volumes cost on this machine (see hack/bench); results
 # are in build. BENCH_TIME (3s) for each case, BENCH_ROUNDS (1), BENCH_ONLY (a
 # regular expression of cases), BENCH_REPLICAS (1,3), BENCH_FRONTENDS (nvme/tcp,iscsi;
 # compare: nvme/tcp). BENCH_LONGHORN names a folder with longhorn, lh-tgtd and lh-tgtadm.
 # As root, and with Debian's postgresql, pgbench is run too (BENCH_DATABASE_TIME, 20s).
 #   bench.sh compare   this tree compared with the commit BASE, taking turns, with benchstat
 #   bench.sh limits    rates under I/O limits, and the latency of a neighbour (10s for each case, 3 replicas)
+#   bench.sh idle      CPU time and memory of BENCH_VOLUMES (3) attached volumes without requests (30s, 3 replicas)
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
@@ -51,11 +52,15 @@ limits)
   programs .
   BENCH_TIME=${BENCH_TIME:-10s} BENCH_REPLICAS=${BENCH_REPLICAS:-3} bench 1 nvme/tcp -limits
   ;;
+idle)
+  programs .
+  BENCH_TIME=${BENCH_TIME:-30s} BENCH_REPLICAS=${BENCH_REPLICAS:-3} bench 1 nvme/tcp -idle-volumes "${BENCH_VOLUMES:-3}" -idle 45s -span 128
+  ;;
 "")
   programs .
   bench 1 nvme/tcp,iscsi -idle 40s
   database
   step "the tables are above; bench.json, bench.svg and ratios.svg are in build and in build/database"
   ;;
-*) die "usage: bench.sh [compare|limits]" ;;
+*) die "usage: bench.sh [compare|limits|idle]" ;;
 esac

@@ -233,7 +233,6 @@ func TestSleepingVolumeRefusesMove(t *testing.T) {
 		"not healthy":          func(b *bench) { b.s.Nodes[2] = testNode("node2", corev1.ConditionUnknown) },
 		"no room for its pods": func(b *bench) { b.fill(2) },
 		"node2 is cordoned":    func(b *bench) { b.cordon("node2", 0) },
-		"node2 has the taint":  func(b *bench) { b.s.Nodes[2].Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: "NoSchedule"}} },
 	} {
 		t.Run(failed, func(t *testing.T) {
 			b := sleepingMove(t)

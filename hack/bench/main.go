@@ -7,8 +7,8 @@
 //
 // Every -bin names a directory with cask, cask-target and cask-replica; several
 // of them are compared. What is compared takes turns, case by case. All runs
-// under -work, which is removed at the end. With -limits it measures I/O limits instead, and only
-// prints tables.
+// under -work, which is removed at the end. With -limits it measures I/O limits instead, and with
+// -idle-volumes the cost of idle volumes. Both only print tables.
 //
 // # Output
 //
@@ -95,6 +95,8 @@ type options struct {
 	database bool
 	limits   bool
 	longhorn string // directory of its programs
+
+	idleVolumes int // for each of bins
 }
 
 func parse() (options, error) {
@@ -117,6 +119,7 @@ func parse() (options, error) {
 	flag.StringVar(&o.longhorn, "longhorn", "", "directory with longhorn, lh-tgtd and lh-tgtadm, to measure that too")
 	flag.DurationVar(&o.time, "time", 3*time.Second, "of each case")
 	flag.DurationVar(&o.idle, "idle", 0, "wait so long at the end, and print the memory of idle replicas")
+	flag.IntVar(&o.idleVolumes, "idle-volumes", 0, "measure so many attached volumes without requests: for -time, after -idle, with the first of -replicas and -frontends")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often everything is measured")
 	flag.StringVar(&o.out, "out", "build", "directory of the results")
 	work := flag.String("work", os.TempDir(), "directory for the volumes' data")
@@ -172,6 +175,9 @@ func run(ctx context.Context) error {
 	defer os.RemoveAll(o.dir)
 	if o.limits {
 		return o.measureLimits(ctx)
+	}
+	if o.idleVolumes > 0 {
+		return o.measureIdle(ctx)
 	}
 	if o.database {
 		go gotune.FitProcs(ctx, gotune.CPU) // ends with ctx; as in the process that attaches a volume on a node

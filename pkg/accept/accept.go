@@ -49,6 +49,8 @@ type Config struct {
 	Closed error // what Serve returns when the Group was closed before
 	// Interval is how often Handler.Tick is called; 0 is 250 ms.
 	Interval time.Duration
+	// After waits for the next call of Handler.Tick; nil is time.After.
+	After func(time.Duration) <-chan time.Time
 }
 
 // warn logs a message, if there is a log.
@@ -105,6 +107,9 @@ type place struct {
 func NewGroup[C Conn](cfg Config) *Group[C] {
 	if cfg.Interval == 0 {
 		cfg.Interval = 250 * time.Millisecond
+	}
+	if cfg.After == nil {
+		cfg.After = time.After
 	}
 	return &Group[C]{cfg: cfg, closed: make(chan struct{}), conns: map[C]*place{}}
 }
@@ -231,17 +236,17 @@ func (g *Group[C]) remove(c C) {
 
 // watch ticks until ctx is done or the Group closes.
 func (g *Group[C]) watch(ctx context.Context, tick func(time.Time, []C)) {
-	t := time.NewTicker(g.cfg.Interval)
-	defer t.Stop()
 	var open []C
 	for {
+		var next <-chan time.Time
+		if tick != nil {
+			next = g.cfg.After(g.cfg.Interval)
+		}
 		select {
-		case now := <-t.C:
-			if tick != nil {
-				open = g.appendOpen(open[:0])
-				tick(now, open)
-				clear(open)
-			}
+		case now := <-next:
+			open = g.appendOpen(open[:0])
+			tick(now, open)
+			clear(open)
 		case <-ctx.Done():
 			return
 		case <-g.closed:

@@ -265,6 +265,23 @@ func TestTick(t *testing.T) {
 	}
 }
 
+// TestNoTimerWithoutTick: a server that needs no Tick is not woken for it.
+func TestNoTimerWithoutTick(t *testing.T) {
+	for waits, tick := range []func(time.Time, []*conn){nil, func(time.Time, []*conn) {}} {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := 0
+		g := accept.NewGroup[*conn](accept.Config{Most: 1, After: func(time.Duration) <-chan time.Time { got++; return nil }})
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := g.Serve(ctx, ln, accept.Handler[*conn]{Open: open, Run: run, Tick: tick}); err != nil || got != waits {
+			t.Errorf("%d waits, want %d; error %v", got, waits, err)
+		}
+	}
+}
+
 // poor fails to accept a few times, like a listener without file descriptors.
 type poor struct {
 	net.Listener

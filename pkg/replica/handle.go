@@ -167,8 +167,9 @@ func (c *Core) onStore(f func(store.Store)) {
 // failLater records a failure that was found outside Handle.
 func (c *Core) failLater(err error) {
 	c.mu.Lock()
-	if c.broken == nil {
+	if c.broken == nil && err != nil {
 		c.broken = err
+		close(c.broke)
 	}
 	c.mu.Unlock()
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/pkg/ioc"
 	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
@@ -136,13 +137,11 @@ func (c *Core) neededRoom() (size, kept uint64, ok bool) {
 
 // watchRoom gives back the room of dropped snapshots, until ctx ends.
 func (s *Server) watchRoom(ctx context.Context) {
-	t := time.NewTicker(releaseLook)
-	defer t.Stop()
 	for s.core.cfg.Release != nil {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-gotune.NextTick(releaseLook):
 			s.releaseRoom()
 		}
 	}

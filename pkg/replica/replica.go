@@ -102,6 +102,7 @@ type Core struct {
 
 	latencies *latency.Histograms // nil without a Server
 	releases  releases
+	broke     chan struct{} // closed when broken is set
 
 	mu         sync.Mutex  // guards what is used outside Handle
 	current    ConnID      // the only connection that is obeyed
@@ -125,7 +126,7 @@ type Core struct {
 // Open opens the replica's store. If that fails, the Core still works: it tells each
 // target the reason.
 func Open(cfg Config) *Core {
-	c := &Core{cfg: cfg, log: cfg.logger(), tail: newTail(cfg)}
+	c := &Core{cfg: cfg, log: cfg.logger(), tail: newTail(cfg), broke: make(chan struct{})}
 	c.rec = record{Volume: cfg.Volume, Replica: cfg.Replica}
 	s, err := cfg.Backing.Open()
 	if errors.Is(err, store.ErrNotFound) {
@@ -224,8 +225,9 @@ func (c *Core) setFailed(err error) {
 	c.dropKeptForSpace(err)
 	c.rec.Membership = replication.Failed
 	c.fail, c.text = codeOf(err), err.Error()
+	c.failLater(err)
 	c.mu.Lock()
-	c.broken = err
+	c.broken = err // replaces an earlier one
 	c.mu.Unlock()
 	c.log.Error("replica failed", "err", err)
 }

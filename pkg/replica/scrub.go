@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
 )
@@ -76,14 +77,12 @@ func (s *Server) scrubber() store.Scrubber {
 // scrub starts scrubs when they are due, and reports what they and reads find, until
 // ctx ends. The store itself continues a scrub that a restart interrupted.
 func (s *Server) scrub(ctx context.Context) {
-	t := time.NewTicker(scrubLook)
-	defer t.Stop()
 	started, snapshots := time.Now(), newSnapshotDamage()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-gotune.NextTick(scrubLook):
 		}
 		if s.core.Err() != nil {
 			continue

@@ -151,14 +151,10 @@ func (s *Server) watch(ctx context.Context) {
 	if s.core.Err() != nil {
 		linger = lingerOpen
 	}
-	t := time.NewTicker(100 * time.Millisecond)
-	defer t.Stop()
-	for s.core.Err() == nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	select {
+	case <-ctx.Done():
+		return
+	case <-s.core.broke:
 	}
 	select {
 	case <-ctx.Done():
@@ -217,8 +213,10 @@ func (s *Server) handle(id ConnID, c *peer.Conn) error {
 
 // read takes messages from the connection.
 func (s *Server) read(id ConnID, c *peer.Conn, in, out *queue) error {
+	var quiet quietTimer
 	for in.room() && out.room() {
-		if err := c.SetReadDeadline(time.Now().Add(idle)); err != nil {
+		now := time.Now()
+		if err := c.SetReadDeadline(now.Add(idle)); err != nil {
 			return err
 		}
 		m, err := c.Receive()
@@ -228,6 +226,9 @@ func (s *Server) read(id ConnID, c *peer.Conn, in, out *queue) error {
 		if err := s.refuseWhileFull(&m, out); err != nil {
 			return err
 		}
+		if quiet.expired(now, m.Type) {
+			s.forgetTailSoon()
+		}
 		if m.Type == replication.Ping && s.core.Current(id) && s.core.Err() == nil {
 			// A lease must not wait for a slow transaction group.
 			out.put(replication.Message{Type: replication.Pong, ID: m.ID, Flags: s.scrubs.answer(m.Flags)})
@@ -236,6 +237,14 @@ func (s *Server) read(id ConnID, c *peer.Conn, in, out *queue) error {
 		in.put(m)
 	}
 	return nil
+}
+
+// forgetTailSoon does not wait for Handle, because the reader answers pings.
+func (s *Server) forgetTailSoon() {
+	select {
+	case s.tasks <- func() { s.peers.locked(s.core.ForgetTail) }:
+	default: // the replica is not idle
+	}
 }
 
 // work handles messages in order, in batches.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/replication"
@@ -88,4 +89,40 @@ func (c *Core) tailOp(m *replication.Message, reply Reply) {
 		r.SetOp(op)
 	}
 	reply(r)
+}
+
+// ForgetTail frees the tail, unless the target has not begun its epoch here and may still fetch it.
+// That is safe at any time: a replica also has no tail after a restart, and one that would need it
+// is rebuilt. It must not run during Handle.
+func (c *Core) ForgetTail() {
+	if c.rec.Begun == c.rec.Promised {
+		c.applyPending()
+		c.tail.clear()
+	}
+}
+
+// forgetTailAfter is how long a target sends only pings before the tail is freed. By then that
+// target has given all operations to all replicas that it reaches. It is shorter than the time after
+// which an idle store releases the free memory of the process.
+const forgetTailAfter = 20 * time.Second
+
+// quietTimer measures for how long a connection has had only pings. Time alone does not count: if
+// the target dies, its successor needs the tail, however late it comes.
+type quietTimer struct {
+	since time.Time // of the first ping after other messages; zero: there was none
+	fired bool
+}
+
+// expired takes each message. It reports true once in each period of forgetTailAfter or longer.
+func (q *quietTimer) expired(now time.Time, typ replication.Type) bool {
+	switch {
+	case typ != replication.Ping:
+		*q = quietTimer{}
+	case q.since.IsZero():
+		q.since = now
+	case !q.fired && now.Sub(q.since) >= forgetTailAfter:
+		q.fired = true
+		return true
+	}
+	return false
 }

@@ -3,9 +3,11 @@ package replica
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/cask-storage/cask/pkg/block/buffer"
 	"github.com/cask-storage/cask/pkg/history"
+	"github.com/cask-storage/cask/pkg/replication"
 	"github.com/cask-storage/cask/pkg/store"
 )
 
@@ -39,6 +41,37 @@ func TestTailMemory(t *testing.T) {
 	for seq, op := range got {
 		if !bytes.Equal(op.Data, content(seq)) {
 			t.Errorf("operation %d has changed", seq)
+		}
+	}
+}
+
+func TestForgetTail(t *testing.T) {
+	d := &disk{}
+	r, _ := withPending(t, d, 3)
+	if r.ForgetTail(); d.s.Info().Mark != 3 || r.tail.bytes != 0 || r.state().Tail != 4 {
+		t.Errorf("mark %d, tail of %d bytes from %d", d.s.Info().Mark, r.tail.bytes, r.state().Tail)
+	}
+	r.must(1, replication.Applied, apply(1, 4, 4))
+	r.must(2, replication.State, hello(2))
+	r.ForgetTail()
+	if got := r.must(2, replication.TailOp, replication.Message{Type: replication.Tail, Epoch: 2, ID: 1, Seq: 4}); got.Code != replication.OK {
+		t.Errorf("a target that recovers gets %v", &got)
+	}
+}
+
+func TestQuietTimer(t *testing.T) {
+	const ping, write = replication.Ping, replication.Apply
+	var q quietTimer
+	for _, step := range []struct {
+		second int64
+		typ    replication.Type
+		want   bool
+	}{
+		{1, write, false}, {100, ping, false}, {119, ping, false}, {120, ping, true}, {200, ping, false},
+		{201, write, false}, {202, ping, false}, {221, write, false}, {222, ping, false}, {242, ping, true},
+	} {
+		if got := q.expired(time.Unix(step.second, 0), step.typ); got != step.want {
+			t.Errorf("%v in second %d: %v", step.typ, step.second, got)
 		}
 	}
 }

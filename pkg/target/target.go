@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/internal/latency"
@@ -72,6 +73,8 @@ type Target struct {
 	// exposed is volume.Status.Exposed, as it is now.
 	exposed uint64
 	session session
+	// stirring is set if one of events ends a rest.
+	stirring bool
 
 	slots    chan struct{} // one for each request under way
 	ended    chan struct{} // closed when the loop ends
@@ -113,11 +116,14 @@ func (t *Target) Acquired() <-chan struct{} { return t.acquired }
 func (t *Target) now() volume.Time { return volume.Time(time.Since(t.start)) + 1 }
 
 // post queues an event. It reports whether the loop still runs.
-func (t *Target) post(f func()) bool {
+func (t *Target) post(f func()) bool { return t.enqueue(f, true) }
+
+// enqueue is post. An event that is not stirring lets the loop continue its rest.
+func (t *Target) enqueue(f func(), stirring bool) bool {
 	t.mu.Lock()
 	ok := !t.closed
 	if ok {
-		t.events = append(t.events, f)
+		t.events, t.stirring = append(t.events, f), t.stirring || stirring
 	}
 	t.mu.Unlock()
 	if ok {
@@ -152,8 +158,9 @@ func (t *Target) Run(ctx context.Context) error {
 
 // loop feeds the core until ctx ends or the core stops.
 func (t *Target) loop(ctx context.Context) {
-	tk := time.NewTicker(tick)
+	tk := newMetronome(time.Duration(t.cfg.Volume.Timing.Rest()))
 	defer tk.Stop()
+	var idle idleness
 	wake := time.NewTimer(tick)
 	defer wake.Stop()
 	done := ctx.Done()
@@ -161,10 +168,16 @@ func (t *Target) loop(ctx context.Context) {
 	for t.stopErr == nil {
 		select {
 		case <-t.wake:
-		case <-tk.C:
+		case now := <-tk.C:
+			tk.next(t.core.Resting) // before Tick, whose pings have no answer yet
 			t.core.Tick(t.now())
-			t.perform()
+			if t.perform() {
+				tk.stir()
+			}
 			t.publish()
+			if idle.shouldRelease(now, tk.resting) {
+				t.calls.Go(gotune.ReleaseMemory) // ends after two collections
+			}
 			if done == nil && (t.core.Idle() || time.Now().After(deadline)) {
 				t.close(block.ErrClosed)
 				return
@@ -174,9 +187,14 @@ func (t *Target) loop(ctx context.Context) {
 			t.perform()
 		case <-done:
 			done, deadline = nil, time.Now().Add(quiesce)
+			tk.stir()
 			continue
 		}
-		for _, f := range t.take() {
+		events, stirring := t.take()
+		if stirring {
+			tk.stir()
+		}
+		for _, f := range events {
 			f()
 			t.perform()
 		}
@@ -194,12 +212,13 @@ func (t *Target) arm(timer *time.Timer) {
 	}
 }
 
-func (t *Target) take() []func() {
+// take returns the queued events, and whether one of them ends a rest.
+func (t *Target) take() (events []func(), stirring bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	fs := t.events
-	t.events = nil
-	return fs
+	events, stirring = t.events, t.stirring
+	t.events, t.stirring = nil, false
+	return events, stirring
 }
 
 // close completes what is left and refuses what comes later.
@@ -208,7 +227,8 @@ func (t *Target) close(err error) {
 	t.closed = true
 	t.mu.Unlock()
 	close(t.ended)
-	for _, f := range t.take() {
+	events, _ := t.take()
+	for _, f := range events {
 		f()
 	}
 	t.core.Close(err)
@@ -231,9 +251,10 @@ func (t *Target) release(ctx context.Context) {
 	}
 }
 
-// perform carries out what the core wants.
-func (t *Target) perform() {
+// perform carries out what the core wants. It reports whether that was more than pings.
+func (t *Target) perform() (worked bool) {
 	for _, a := range t.core.Take() {
+		worked = worked || a.Kind != volume.ActSend || a.Msg.Type != replication.Ping
 		switch a.Kind {
 		case volume.ActSend:
 			if src := t.links[quorum.ReplicaID(a.Msg.Replica)]; a.Msg.Type == replication.Pull && src != nil {
@@ -259,6 +280,7 @@ func (t *Target) perform() {
 		}
 	}
 	t.noteSession()
+	return worked
 }
 
 func (t *Target) load() {
@@ -344,10 +366,10 @@ func (t *Target) reportOne(ctx context.Context, s Status) {
 
 // received hands a replica's message to the core.
 func (t *Target) received(id quorum.ReplicaID, conn uint64, m replication.Message) {
-	t.post(func() {
+	t.enqueue(func() {
 		t.scrub.hear(id, m.Type, m.Flags)
 		t.core.Receive(t.now(), id, conn, m)
-	})
+	}, m.Type != replication.Pong)
 }
 
 func (t *Target) String() string { return fmt.Sprintf("target of volume %s", t.cfg.Volume.Volume) }

@@ -137,7 +137,8 @@ func (c *Core) Swapped(now Time, err error) {
 	}
 }
 
-// Tick tells the time. Call it every few tens of milliseconds, and when Wake says.
+// Tick tells the time. Call it every few tens of milliseconds, and when Wake says; less often
+// while the core is Resting.
 func (c *Core) Tick(now Time) {
 	c.now = now
 	for _, p := range c.peers {

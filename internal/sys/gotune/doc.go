@@ -8,4 +8,6 @@
 // SetTimerSlack makes the runtime's monitor thread (sysmon) wake less often. It wakes every
 // 20 microseconds while a goroutine is in a system call or in C, and waking it costs more
 // than its work. The runtime has no setting for this, but the kernel has: the timer slack.
+//
+// NextTick lets periodic work share its wake-ups, which are most of an idle process's CPU time.
 package gotune

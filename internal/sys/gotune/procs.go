@@ -32,8 +32,6 @@ func FitProcs(ctx context.Context, used ...func() time.Duration) {
 	c := count{n: 1, most: most, pause: firstTrial}
 	runtime.GOMAXPROCS(c.n)
 	defer runtime.GOMAXPROCS(most)
-	t := time.NewTicker(every)
-	defer t.Stop()
 	before, at := make([]time.Duration, len(used)), time.Now()
 	for i, f := range used {
 		before[i] = f()
@@ -42,9 +40,12 @@ func FitProcs(ctx context.Context, used ...func() time.Duration) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-NextTick(every):
 		}
 		took, load := time.Since(at), 0.0
+		if took < every/2 { // too short to show a load
+			continue
+		}
 		at = at.Add(took)
 		for i, f := range used {
 			now := f()

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/pkg/accept"
 	"github.com/cask-storage/cask/pkg/scsi"
@@ -59,7 +60,7 @@ func New(cfg Config) (*Target, error) {
 	log := logs.Of(cfg.Log, cfg.Logf)
 	t := &Target{cfg: cfg, log: log, clock: accept.NewClock(), nodes: map[string]*node{}, sessions: map[sessionKey]*session{},
 		conns: accept.NewGroup[*conn](accept.Config{Name: "iscsi target", Log: log,
-			Most: cfg.Limits.Connections, Closed: ErrClosed, Interval: tickInterval})}
+			Most: cfg.Limits.Connections, Closed: ErrClosed, Interval: tickInterval, After: gotune.NextTick})}
 	t.now.Store(t.clock.At(time.Now()))
 	return t, nil
 }

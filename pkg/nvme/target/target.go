@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/pkg/accept"
 	"github.com/cask-storage/cask/pkg/nvme"
@@ -62,7 +63,7 @@ func New(cfg Config) (*Target, error) {
 	t := &Target{
 		cfg: cfg, log: log, clock: accept.NewClock(), subsystems: map[string]*subsystem{},
 		conns: accept.NewGroup[*conn](accept.Config{Name: "nvme target", Log: log,
-			Most: cfg.Limits.Connections, Closed: ErrClosed, Interval: tickInterval}),
+			Most: cfg.Limits.Connections, Closed: ErrClosed, Interval: tickInterval, After: gotune.NextTick}),
 	}
 	t.now.Store(t.clock.At(time.Now()))
 	var err error

@@ -63,7 +63,7 @@ func (s *Store) callAsync(call C.cask_call, words []uint64, pins *runtime.Pinner
 	}
 	ended := make(chan callResult, 1)
 	s.calls.Add(1) // Close waits unless the pool is suspended
-	inside := s.stuckCalls.begin()
+	inside := s.beginCall()
 	C.cask_start(s.vol, call, first, inFlightCalls.register(func(a callResult) {
 		pins.Unpin()
 		s.stuckCalls.end(inside)

@@ -40,7 +40,7 @@ perform(background_t *b)
 	case CASK_CALL_WRITE_BACK:
 		return (write_back_table(b->vol, b->words, c));
 	case CASK_CALL_TRIM:
-		trim_pool(b->vol, c->n);
+		b->async.done = trim_pool(b->vol, c->n);
 		return (0);
 	case CASK_CALL_REDO:
 		return (redo_writes(b->vol, (const op_t *)b->words, c->n));

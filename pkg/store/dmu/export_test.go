@@ -148,3 +148,9 @@ func (s *Store) GiveBack() { s.releaseMemory() }
 
 // Trim trims the next metaslab that has something, as the store does once in a while.
 func (s *Store) Trim(busy bool) { s.trimNext(busy) }
+
+// SetRestAfter is for stores that are opened later.
+func SetRestAfter(d time.Duration) { restAfter = d }
+
+// Resting reports whether the watcher checks seldom.
+func (s *Store) Resting() bool { return s.resting.Load() }

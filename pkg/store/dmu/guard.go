@@ -24,14 +24,13 @@ var watchInterval = 100 * time.Millisecond
 // is suspended, its file is gone, or a call is stuck.
 func (s *Store) startWatcher() {
 	s.watcher.Go(func() { // owned by s, ended by Close
-		tick := time.NewTicker(watchInterval)
-		defer tick.Stop()
 		idle := idleTimer{after: s.opt.Idle}
 		for {
 			select {
 			case <-s.stop:
 				return
-			case <-tick.C:
+			case <-s.wake:
+			case <-gotune.NextTick(s.chooseWatchInterval(&idle)):
 			}
 			lost := s.checkExtentFile()
 			if lost == nil && s.stuckCalls.checkStuck(extentIO()) {
@@ -103,7 +102,7 @@ func (s *Store) callGuarded(call func() C.int) C.int {
 	s.calls.Add(1)
 	go func() { // owned by s; Close waits unless the pool is suspended
 		defer s.calls.Done()
-		defer s.stuckCalls.end(s.stuckCalls.begin())
+		defer s.stuckCalls.end(s.beginCall())
 		gotune.Hold(func() { done <- call() })
 	}()
 	select {

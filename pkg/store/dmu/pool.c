@@ -266,6 +266,7 @@ cask_export(const char *pool)
 typedef struct {
 	cask_vol *vol;
 	uint64_t small;
+	int found;
 } trim_t;
 
 static void
@@ -273,15 +274,16 @@ trim(void *arg)
 {
 	trim_t *t = arg;
 
-	trim_next(t->vol->spa, &t->vol->next_trim, t->small);
+	t->found = trim_next(t->vol->spa, &t->vol->next_trim, t->small);
 }
 
 /* The queue's thread does nothing else: trim_next needs that. */
-void
+int
 trim_pool(cask_vol *v, uint64_t small)
 {
-	trim_t t = { v, small };
+	trim_t t = { v, small, 0 };
 
 	(void) taskq_dispatch(v->trimmer, trim, &t, TQ_SLEEP);
 	taskq_wait(v->trimmer);
+	return (t.found);
 }

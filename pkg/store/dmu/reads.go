@@ -74,7 +74,7 @@ func (g *readBatcher) read(s *Store, p []byte, off uint64) C.int {
 		runtime.Gosched() // other goroutines may be about to read
 		g.startBatch()
 	}
-	defer s.stuckCalls.end(s.stuckCalls.begin())
+	defer s.stuckCalls.end(s.beginCall())
 	var ok bool
 	select {
 	case ok = <-r.done:

@@ -83,6 +83,18 @@ make_block(cask_vol *v, uint64_t i, const char *zeroes)
 	return (e);
 }
 
+/* ZFS never reads the ring, and would keep 2 MiB of its zeroes as dbufs. */
+static void
+uncache_blocks(cask_vol *v)
+{
+	dnode_t *dn;
+
+	if (dnode_hold(v->os, RING_OBJ, FTAG, &dn) == 0) {
+		dnode_evict_dbufs(dn);
+		dnode_rele(dn, FTAG);
+	}
+}
+
 int
 cask_ring_make(cask_vol *v)
 {
@@ -94,7 +106,9 @@ cask_ring_make(cask_vol *v)
 	for (uint64_t i = 0; e == 0 && i < RING_BLOCKS; i++)
 		e = make_block(v, i, zeroes);
 	free(zeroes);
-	return (e != 0 ? e : wait_stable(v, 0));
+	if (e == 0 && (e = wait_stable(v, 0)) == 0)
+		uncache_blocks(v);
+	return (e);
 }
 
 /* Can this block be written in place? */

@@ -83,7 +83,7 @@ void log_rewind(spa_t *spa, uint64_t *rewound);
  * (extent_punch). With CASK_TRIM_ALL, all free space of the next metaslab goes,
  * whenever it was freed and however small it is.
  */
-void trim_next(spa_t *spa, uint64_t *next, uint64_t small);
+int trim_next(spa_t *spa, uint64_t *next, uint64_t small);
 
 /* Drop what is cached and clean, and give free memory back to the kernel. */
 void memory_give_back(spa_t *spa);

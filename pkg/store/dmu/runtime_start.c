@@ -95,16 +95,21 @@ static void
 share_buffer_caches(void)
 {
 	const size_t step = SPA_OLD_MAXBLOCKSIZE >> SPA_MINBLOCKSHIFT;
+	const size_t end = SPA_MAXBLOCKSIZE >> SPA_MINBLOCKSHIFT;
+	const size_t align = zio_buf_cache[step]->cache_align;
 
-	for (size_t c = step; c < SPA_MAXBLOCKSIZE >> SPA_MINBLOCKSHIFT; c++) {
-		size_t shared = c | (step - 1);
-		if (c == shared)
-			continue;
+	/* all of them: one that stayed would keep its slab in memory */
+	for (size_t c = step; c < end; c++) {
 		if (zio_data_buf_cache[c] != zio_buf_cache[c])
 			kmem_cache_destroy(zio_data_buf_cache[c]);
 		kmem_cache_destroy(zio_buf_cache[c]);
-		zio_buf_cache[c] = zio_buf_cache[shared];
-		zio_data_buf_cache[c] = zio_data_buf_cache[shared];
+	}
+	for (size_t first = step; first < end; first += step) {
+		kmem_cache_t *shared = kmem_cache_create("zio_buf_shared",
+		    (first + step) << SPA_MINBLOCKSHIFT, align, NULL, NULL,
+		    NULL, NULL, NULL, KMC_NODEBUG);
+		for (size_t c = first; c < first + step; c++)
+			zio_buf_cache[c] = zio_data_buf_cache[c] = shared;
 	}
 }
 

@@ -111,7 +111,8 @@ was_used(const vdev_t *vd, metaslab_t *ms)
 	return (used);
 }
 
-void
+/* Returns whether there was a metaslab to trim. */
+int
 trim_next(spa_t *spa, uint64_t *next, uint64_t small)
 {
 	vdev_t *vd = spa->spa_root_vdev->vdev_child[0];
@@ -122,11 +123,12 @@ trim_next(spa_t *spa, uint64_t *next, uint64_t small)
 		spa_config_exit(spa, SCL_CONFIG, FTAG);
 		if (small == CASK_TRIM_ALL && was_used(vd, ms)) {
 			trim_all(vd, ms);
-			return;
+			return (1);
 		}
 		if (has_freed(ms)) {
 			trim(vd, ms, small);
-			return;
+			return (1);
 		}
 	}
+	return (0);
 }

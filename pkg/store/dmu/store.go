@@ -52,7 +52,9 @@ type Store struct {
 	bytes     atomic.Uint64 // the extent's file needs at least this size
 	stop      chan struct{} // ends the watcher
 	watcher   sync.WaitGroup
-	thorough  atomic.Int32 // trims that are to take all free space
+	resting   atomic.Bool   // the watcher checks seldom; only it changes this
+	wake      chan struct{} // capacity 1: ends its rest
+	thorough  atomic.Int32  // trims that are to take all free space
 
 	use        sync.RWMutex  // each call holds it for reading, and Close for writing
 	uses       atomic.Uint64 // changes and reads so far; status queries do not count
@@ -83,6 +85,7 @@ func newStore(o Options, vol *C.cask_vol, lock medium) *Store {
 		flushes:   group[error]{slots: make(chan struct{}, maxFlushes)},
 		suspended: make(chan struct{}),
 		stop:      make(chan struct{}),
+		wake:      make(chan struct{}, 1),
 	}
 	w := s.readInfo()
 	s.info = store.Info{BlockSize: uint32(w[1])}
@@ -126,6 +129,11 @@ func (s *Store) enterChange(what string) error {
 		return err
 	}
 	s.uses.Add(1)
+	if s.wakeWatcher() { // its last check may be too long ago
+		if lost := s.checkExtentFile(); lost != nil {
+			_ = s.recordFailure(lost)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed != nil {

@@ -50,6 +50,9 @@ func (i *stuckDetector) begin() *atomic.Int64 {
 
 func (i *stuckDetector) end(c *atomic.Int64) { c.Add(-1) }
 
+// running reports whether there is a call.
+func (i *stuckDetector) running() bool { return i.calls[0].Load() > 0 || i.calls[1].Load() > 0 }
+
 // checkStuck reports whether a call is stuck. The watcher calls it at each check.
 func (i *stuckDetector) checkStuck(now ioState) bool {
 	i.busy = i.busy || now != i.before || now.begun != now.ended

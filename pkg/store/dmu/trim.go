@@ -9,6 +9,8 @@ import (
 	"math"
 	"runtime"
 	"time"
+
+	"github.com/cask-storage/cask/internal/sys/gotune"
 )
 
 // trimInterval is the time between two trims. Each one covers one metaslab, of which an
@@ -23,20 +25,25 @@ const busyTrims = 8
 // metaslab at a time.
 func (s *Store) startTrimmer() {
 	s.watcher.Go(func() { // owned by s, ended by Close
-		tick := time.NewTicker(trimInterval)
-		defer tick.Stop()
 		var uses uint64
+		skips := 0 // ZFS frees space in the background, so a resting store still looks now and then
 		for {
 			select {
 			case <-s.stop:
 				return
 			case <-s.suspended:
 				return
-			case <-tick.C:
+			case <-gotune.NextTick(trimInterval):
+			}
+			if skips > 0 && s.resting.Load() && s.thorough.Load() == 0 {
+				skips--
+				continue
 			}
 			before := uses
 			uses = s.uses.Load()
-			s.trimNext(uses != before)
+			if skips = 0; !s.trimNext(uses != before) {
+				skips = restFactor - 1
+			}
 		}
 	})
 }
@@ -49,7 +56,8 @@ const thoroughTrims = 8
 // few seconds until the extent's file is small enough.
 func (s *Store) TrimAll() { s.thorough.Store(thoroughTrims) }
 
-func (s *Store) trimNext(busy bool) {
+// trimNext reports whether there was a metaslab to trim.
+func (s *Store) trimNext(busy bool) bool {
 	call := C.cask_call{kind: C.CASK_CALL_TRIM, n: math.MaxUint64}
 	if busy {
 		call.n = busyTrims
@@ -58,5 +66,5 @@ func (s *Store) trimNext(busy bool) {
 		s.thorough.Add(-1)
 		call.n = C.CASK_TRIM_ALL
 	}
-	s.callAsync(call, nil, new(runtime.Pinner))
+	return s.callAsync(call, nil, new(runtime.Pinner)).done > 0
 }

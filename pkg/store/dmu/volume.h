@@ -395,7 +395,7 @@ int spill_abandon(cask_vol *v);
 int write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c);
 
 /* pool.c: see CASK_CALL_TRIM */
-void trim_pool(cask_vol *v, uint64_t small);
+int trim_pool(cask_vol *v, uint64_t small);
 
 /* replay.c */
 int log_replay(cask_vol *v);

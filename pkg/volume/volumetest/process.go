@@ -281,6 +281,10 @@ func (w *world) hangUpAll(n *node) {
 func (n *node) handle(k *conn, m replication.Message) {
 	w := n.w
 	switch m.Type {
+	case replication.Ping:
+		if w.opt.Rests && w.rng.IntN(4) == 0 { // a real replica waits for many pings in a row
+			n.core.ForgetTail()
+		}
 	case replication.Rebuild:
 		n.said = 0
 		n.rebuilds++
@@ -381,6 +385,7 @@ type target struct {
 	change   string      // the change of the record that is under way
 	skew     volume.Time // its clock is so much ahead,
 	rate     float64     // and runs at this rate
+	tickedAt volume.Time // when it ticked last
 	verified volume.Time // when its last verification ended
 	// ambush is called at each change of phase; it may be nil.
 	ambush func(volume.Phase)
@@ -426,10 +431,21 @@ func (t *target) tick() {
 	if !t.alive {
 		return
 	}
-	if !t.frozen {
+	if !t.frozen && !t.rests() {
 		t.step(func() { t.core.Tick(t.now()) })
 	}
 	t.w.after(t.w.between(15*ms, 30*ms), t.tick)
+}
+
+// rests reports whether a tick is skipped. It skips more than the real driver, whose rest ends with
+// any event.
+func (t *target) rests() bool {
+	if t.w.opt.Rests && t.core.Resting() && t.now() < t.tickedAt+volume.DefaultTiming().Rest() {
+		t.w.rested++
+		return true
+	}
+	t.tickedAt = t.now()
+	return false
 }
 
 func (t *target) kill() {

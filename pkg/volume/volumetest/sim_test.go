@@ -96,6 +96,25 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// TestSimulationOfRests has its own runs, so that the recorded seeds of mutants stay valid.
+func TestSimulationOfRests(t *testing.T) {
+	if *seed != 0 {
+		t.Skip("one volume is replayed")
+	}
+	from, to := chooseSeeds(t, max(cmp.Or(*seeds, defaultSeeds)/5, 24))
+	found := Hunt{From: from, To: to, Options: func(seed uint64) Options {
+		o := options(seed)
+		o.Rests = true
+		return o
+	}}.Run()
+	if found.Broken != nil {
+		t.Fatalf("%v\nreplay: make sim FIRST=%d SEEDS=1", found.Broken, found.Broken.Seed)
+	}
+	if t.Logf("%+v", found.Sum); found.Sum.Rested == 0 {
+		t.Error("no target has rested")
+	}
+}
+
 // TestReplay: a run depends on its options only. Otherwise a seed could not be repeated.
 func TestReplay(t *testing.T) {
 	for s := uint64(101); s < 113; s++ {

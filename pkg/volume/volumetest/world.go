@@ -38,6 +38,8 @@ type Options struct {
 	// PowerCuts lets all replicas lose their memory at once. Then only flushed writes must
 	// survive.
 	PowerCuts bool
+	// Rests lets targets tick seldom while they are resting, and replicas forget their tail.
+	Rests bool
 	// Focus names the faults of the run: those of faultKinds, and those that favours is
 	// called with. nil: a random choice.
 	Focus []string
@@ -140,6 +142,7 @@ type world struct {
 	starts   map[history.Epoch]history.Seq // first operation of each epoch
 	numbered map[number]numbered
 	rotted   int // blocks that a replica could no longer read
+	rested   int // ticks that were skipped
 	unjudged int // blocks whose history was not checked
 
 	asked    int  // verifications that were requested
@@ -158,6 +161,7 @@ type Result struct {
 	SessionsOver                                                      int // sessions that ended because acknowledged writes may be lost
 	Verified                                                          int // verifications with a result
 	Rotted, Healed                                                    int // blocks that a replica could no longer read, and bytes that were repaired
+	Rested                                                            int // ticks that resting targets skipped
 	Unjudged                                                          int // blocks whose history has too many explanations to check
 }
 
@@ -175,6 +179,7 @@ func (r *Result) Add(o Result) {
 	r.Rotted += o.Rotted
 	r.Healed += o.Healed
 	r.Unjudged += o.Unjudged
+	r.Rested += o.Rested
 	r.SessionsOver += o.SessionsOver
 }
 

@@ -134,8 +134,9 @@ chaos: kube ## a random test of operator and CSI controller against actions of u
 	@go test -count 1 -timeout 0 -v ./controllers/internal/chaos -seed $(or $(SEED),0) -duration $(or $(DURATION),1h)
 
 .PHONY: scale
-scale: kube ## time, API requests and memory of operator and CSI controller as volumes are added (VOLUMES=1000 NODES=50)
-	@go test -count 1 -timeout 0 -v ./controllers/internal/scale -run TestGrowth -volumes $(or $(VOLUMES),1000) -nodes $(or $(NODES),50)
+scale: kube ## time, API requests and memory of operator and CSI controller with many volumes (VOLUMES="100 1000" NODES=50 REST=3m)
+	@mkdir -p build/scale && kwok=$$(hack/tool.sh kwok) && CGO_ENABLED=0 GOFLAGS=-trimpath GOGC=400 go test -count 1 -timeout 0 -vet=off -v -artifacts -outputdir $(CURDIR)/build/scale \
+		./controllers/internal/scale -run TestGrowth -kwok "$$kwok" -volumes "$(if $(VOLUMES),$(VOLUMES),100 1000)" -nodes $(or $(NODES),50) -rest $(or $(REST),3m)
 
 .PHONY: measure-replication
 measure-replication: build-target build-replica ## stalls, latencies with a slow replica, resync (root; about 20 min)

@@ -19,6 +19,7 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/attachpods"
 	"github.com/cask-storage/cask/controllers/internal/autogrow"
 	"github.com/cask-storage/cask/controllers/internal/balance"
+	"github.com/cask-storage/cask/controllers/internal/compact"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
 	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/controllers/internal/resources"
@@ -59,8 +60,9 @@ func Scheme() *runtime.Scheme { return scheme.New() }
 // Cache says what the manager watches: the operator's own namespace, and the policies and claims of all.
 // Of the events it keeps only the nodes' reports.
 func Cache(namespace string) cache.Options {
+	compactor := new(compact.Compactor)
 	return cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}},
-		DefaultTransform: cache.TransformStripManagedFields(),
+		DefaultTransform: compactor.Transform, NewInformer: compactor.NewInformer,
 		ByObject: map[client.Object]cache.ByObject{
 			&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
 			&corev1.Event{}:              {Field: fields.OneTermEqualSelector("reason", attachments.Reason)},

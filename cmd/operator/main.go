@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"runtime/debug"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -45,6 +46,9 @@ func main() {
 	}
 	log := o.log.Start(os.Stderr)
 	kubelogs.Use(log)
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(50) // the heap is mostly the cache, and by default needs twice its size
+	}
 	if err := run(o); err != nil {
 		log.Error("the operator has stopped", "err", err)
 		os.Exit(1)

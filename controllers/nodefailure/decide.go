@@ -30,6 +30,7 @@ const recallEvery = 10 * time.Second
 type pass struct {
 	*State
 	plan     Plan
+	records  records
 	attached []*v1alpha1.Volume // that the node may use
 	uses     []consumer
 	blocked  map[string]string // volumes that stay on the node, and why
@@ -41,7 +42,8 @@ func Decide(s *State) Plan {
 	if !s.Removed && isReady(s.Node) {
 		return planRecoveredNode(s)
 	}
-	p := &pass{State: s, attached: s.listAttached(), plan: Plan{Forget: s.listReattached()}}
+	recorded := s.mapRecords()
+	p := &pass{State: s, records: recorded, attached: s.listAttached(recorded), plan: Plan{Forget: s.listReattached()}}
 	p.plan.Recall = s.Removed && s.Node.UID != "" // one that was left over
 	targets := s.listTargetPods()
 	if len(p.attached)+len(targets) == 0 {
@@ -199,7 +201,7 @@ func (p *pass) findBlockedVolumes() map[string]string {
 }
 
 func (p *pass) withdrawAttachment(v *v1alpha1.Volume) {
-	p.plan.Withdraw = append(p.plan.Withdraw, Withdrawal{v, p.newWithdrawn(v)})
+	p.plan.Withdraw = append(p.plan.Withdraw, Withdrawal{v, p.records.newWithdrawn(v)})
 	p.blocked[v.Name] = "its attachment is being withdrawn"
 	p.requeueAfter(recheckMove)
 	p.plan.Events = append(p.plan.Events, Event{Volume: v, Warning: true, Reason: "AttachmentWithdrawn", Message: fmt.Sprintf(
@@ -254,7 +256,7 @@ func (p *pass) releasePodsAndVolumes(fenced []*v1alpha1.Volume) {
 // planDetach makes Kubernetes detach a fenced volume without waiting for the kubelet. It reports
 // whether there was anything to do.
 func (p *pass) planDetach(v *v1alpha1.Volume) bool {
-	a := p.findAttachment(v.Name, p.Node.Name)
+	a := p.records[v.Name]
 	if a == nil || a.DeletionTimestamp != nil {
 		return false
 	}

@@ -3,7 +3,6 @@ package nodefailure
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -101,9 +100,9 @@ func Kept(v *v1alpha1.Volume) (Withdrawn, bool) {
 	return w, true
 }
 
-func (s *State) newWithdrawn(v *v1alpha1.Volume) Withdrawn {
+func (r records) newWithdrawn(v *v1alpha1.Volume) Withdrawn {
 	w := Withdrawn{VolumeAttachment: *v.Spec.Attachment}
-	if record := s.findAttachment(v.Name, s.Node.Name); record != nil {
+	if record := r[v.Name]; record != nil {
 		w.Record = record.UID
 	}
 	return w
@@ -124,17 +123,11 @@ func (s *State) listReattached() []*v1alpha1.Volume {
 
 // listAttached returns the volumes that are attached to the node, according to their spec or to a
 // VolumeAttachment.
-func (s *State) listAttached() []*v1alpha1.Volume {
-	recorded := map[string]bool{}
-	for i := range s.Attachments {
-		if a := &s.Attachments[i]; a.Spec.Attacher == v1alpha1.DriverName && a.Spec.NodeName == s.Node.Name {
-			recorded[s.volumeOf(a)] = true
-		}
-	}
+func (s *State) listAttached(recorded records) []*v1alpha1.Volume {
 	var mine []*v1alpha1.Volume
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
-		if s.isAttachedInSpec(v) || recorded[v.Name] {
+		if s.isAttachedInSpec(v) || recorded[v.Name] != nil {
 			mine = append(mine, v)
 		}
 	}
@@ -146,35 +139,34 @@ func (s *State) isAttachedInSpec(v *v1alpha1.Volume) bool {
 	return v.Spec.Attachment != nil && v.Spec.Attachment.Node == s.Node.Name
 }
 
-// findAttachment returns the VolumeAttachment of a volume and a node, or nil.
-func (s *State) findAttachment(volume, node string) *storagev1.VolumeAttachment {
+// records has the VolumeAttachments of a node, by the name of their Volume.
+type records map[string]*storagev1.VolumeAttachment
+
+// mapRecords finds the Volume of each attachment. A provisioned PersistentVolume has the same name.
+// A static one has the name in its volume handle.
+func (s *State) mapRecords() records {
+	volumeOf := make(map[string]string, len(s.PVs))
+	for i := range s.PVs {
+		volumeOf[s.PVs[i].Name] = pv.VolumeOf(&s.PVs[i])
+	}
+	all := records{}
 	for i := range s.Attachments {
 		a := &s.Attachments[i]
-		if a.Spec.Attacher == v1alpha1.DriverName && a.Spec.NodeName == node && s.volumeOf(a) == volume {
-			return a
+		name := a.Spec.Source.PersistentVolumeName
+		if a.Spec.Attacher != v1alpha1.DriverName || a.Spec.NodeName != s.Node.Name || name == nil {
+			continue
+		}
+		if volume := cmp.Or(volumeOf[*name], *name); all[volume] == nil {
+			all[volume] = a
 		}
 	}
-	return nil
-}
-
-// volumeOf returns the name of an attachment's Volume. A provisioned PersistentVolume has the same
-// name. A static one has the name in its volume handle.
-func (s *State) volumeOf(a *storagev1.VolumeAttachment) string {
-	name := a.Spec.Source.PersistentVolumeName
-	if name == nil {
-		return ""
-	}
-	i := slices.IndexFunc(s.PVs, func(p corev1.PersistentVolume) bool { return p.Name == *name })
-	if i >= 0 {
-		return cmp.Or(pv.VolumeOf(&s.PVs[i]), *name)
-	}
-	return *name
+	return all
 }
 
 // hasSameAttachment reports whether the VolumeAttachment from the time of the withdrawal still
 // exists and is not being deleted.
-func (s *State) hasSameAttachment(volume string, kept Withdrawn) bool {
-	a := s.findAttachment(volume, kept.Node)
+func (r records) hasSameAttachment(volume string, kept Withdrawn) bool {
+	a := r[volume]
 	return a != nil && a.DeletionTimestamp == nil && kept.Record != "" && a.UID == kept.Record
 }
 

@@ -46,7 +46,7 @@ func (p *pass) reportUnfenceablePods() {
 // planRecoveredNode cleans up after a node that is ready again.
 func planRecoveredNode(s *State) Plan {
 	var plan Plan
-	node := s.Node.Name
+	node, recorded := s.Node.Name, s.mapRecords()
 	if s.Node.Annotations[v1alpha1.AnnotationTainted] != "" {
 		plan.Untaint = true
 		plan.Events = append(plan.Events, Event{Reason: "BackInService", Message: fmt.Sprintf(
@@ -57,7 +57,7 @@ func planRecoveredNode(s *State) Plan {
 		kept, ok := Kept(v)
 		switch {
 		case !ok || kept.Node != node:
-		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && s.hasSameAttachment(v.Name, kept):
+		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && recorded.hasSameAttachment(v.Name, kept):
 			plan.Restore = append(plan.Restore, v)
 			plan.Events = append(plan.Events, Event{Volume: v, Reason: "AttachmentRestored", Message: fmt.Sprintf(
 				"node %s is ready again and volume %s was not moved: the node can use it again", node, v.Name)})

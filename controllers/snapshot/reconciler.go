@@ -9,10 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/uninstall"
@@ -29,8 +31,22 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("snapshot").
 		For(&v1alpha1.Snapshot{}).
+		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Volume{}, indexSource, listSource) // before the first pass
+		})).
 		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(r.listSnapshotsOf)).
 		Complete(r)
+}
+
+// indexSource is the index of Volumes by listSource.
+const indexSource = "source"
+
+// listSource names the Snapshot that a Volume reads from, or will.
+func listSource(o client.Object) []string {
+	if v, ok := o.(*v1alpha1.Volume); ok && v.Copying() {
+		return []string{v.Spec.Source.Snapshot}
+	}
+	return nil
 }
 
 // listSnapshotsOf returns the Snapshot that a Volume is restored from. If the Volume is deleted or
@@ -86,20 +102,9 @@ func (r *Reconciler) gather(ctx context.Context, name string) (Found, error) {
 	if err := r.Client.Get(ctx, client.ObjectKey{Name: name}, f.Snapshot); err != nil {
 		return f, err
 	}
-	volumes := client.Reader(r.Client)
-	if f.Snapshot.DeletionTimestamp != nil {
-		volumes = r.API
-	}
-	var all v1alpha1.VolumeList
-	if err := volumes.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil { // read only
+	if err := r.readUsers(ctx, &f); err != nil {
 		return f, err
 	}
-	for _, v := range all.Items {
-		if v.Copying() && v.Spec.Source.Snapshot == name {
-			f.Users = append(f.Users, v.Name)
-		}
-	}
-	slices.Sort(f.Users)
 	var of v1alpha1.Volume
 	err := r.API.Get(ctx, client.ObjectKey{Name: f.Snapshot.Spec.Volume}, &of)
 	f.VolumeGone, f.Retired = apierrors.IsNotFound(err), of.Retired()
@@ -108,4 +113,29 @@ func (r *Reconciler) gather(ctx context.Context, name string) (Found, error) {
 	}
 	f.Uninstalling, err = uninstall.Of(ctx, r.API, "snapshots")
 	return f, err
+}
+
+// readUsers finds the copies of a Snapshot. Once it is deleted, only those in usedBy count. They
+// are read past the cache, because the data goes when none is left.
+func (r *Reconciler) readUsers(ctx context.Context, f *Found) error {
+	s := f.Snapshot
+	if s.DeletionTimestamp == nil {
+		var copies v1alpha1.VolumeList
+		err := r.Client.List(ctx, &copies, client.MatchingFields{indexSource: s.Name}, client.UnsafeDisableDeepCopy)
+		for i := range copies.Items {
+			f.Users = append(f.Users, copies.Items[i].Name)
+		}
+		slices.Sort(f.Users)
+		return err
+	}
+	for _, name := range slices.Sorted(slices.Values(s.Status.UsedBy)) {
+		var v v1alpha1.Volume
+		if err := r.API.Get(ctx, client.ObjectKey{Name: name}, &v); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+		if slices.Contains(listSource(&v), s.Name) {
+			f.Users = append(f.Users, name)
+		}
+	}
+	return nil
 }

@@ -10,8 +10,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -38,7 +40,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		For(&v1alpha1.StoragePool{}).
 		Owns(&appsv1.DaemonSet{}).
 		Watches(&corev1.Node{}, handler.EnqueueRequestsFromMapFunc(r.listAllPools)).
-		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(poolsOf)).
+		Watches(&v1alpha1.Volume{}, handleVolumes).
 		Complete(r)
 }
 
@@ -55,20 +57,26 @@ func (r *Reconciler) listAllPools(ctx context.Context, _ client.Object) []reconc
 	return requests
 }
 
-func poolsOf(_ context.Context, o client.Object) []reconcile.Request {
-	v, ok := o.(*v1alpha1.Volume)
-	if !ok {
-		return nil
-	}
-	var requests []reconcile.Request
-	seen := map[string]bool{}
-	for _, r := range v.Status.Replicas {
-		if !seen[r.Pool] {
-			seen[r.Pool] = true
-			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Name: r.Pool}})
+// collectChanges is how long a change of a Volume waits for others. A pass reads all Volumes, so
+// one for each change would take time with the square of their number.
+const collectChanges = time.Second
+
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+var handleVolumes = handler.Funcs{
+	CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { requestPools(q, e.Object) },
+	UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { requestPools(q, e.ObjectOld, e.ObjectNew) },
+	DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { requestPools(q, e.Object) },
+}
+
+func requestPools(q queue, volumes ...client.Object) {
+	for _, o := range volumes {
+		if v, ok := o.(*v1alpha1.Volume); ok {
+			for _, r := range v.Status.Replicas {
+				q.AddAfter(reconcile.Request{NamespacedName: types.NamespacedName{Name: r.Pool}}, collectChanges)
+			}
 		}
 	}
-	return requests
 }
 
 // Reconcile is one pass over one StoragePool.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -13,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -29,58 +31,102 @@ type guardReconciler struct {
 	settings resources.Settings
 }
 
+// collectGuardChanges is how long a change waits for others if it cannot be urgent. A pass reads all
+// volumes of its node, and a change of a pool or of a new volume concerns all nodes.
+const collectGuardChanges = 2 * time.Second
+
 func (r guardReconciler) register(mgr ctrl.Manager, indexes source.Source) error {
+	changes := handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { r.requestPasses(ctx, q, e.Object) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			r.requestPasses(ctx, q, e.ObjectOld, e.ObjectNew)
+		},
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { r.requestPasses(ctx, q, e.Object) },
+	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("drain-guard").WatchesRawSource(indexes)
 	for _, kind := range []client.Object{&corev1.Node{}, &v1alpha1.Volume{}, &v1alpha1.StoragePool{}, &corev1.Pod{}, &appsv1.Deployment{}, &policyv1.PodDisruptionBudget{}} {
-		b = b.Watches(kind, handler.EnqueueRequestsFromMapFunc(r.listAffected))
+		b = b.Watches(kind, changes)
 	}
 	return b.Complete(r)
 }
 
-// listAffected names the guards that a changed object may matter to.
-func (r guardReconciler) listAffected(ctx context.Context, changed client.Object) (requests []reconcile.Request) {
-	add := func(node string) {
-		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKey{Name: resources.GuardName(node)}})
+// requestPasses gets the versions of a changed object. A change of a node or of its guard is always
+// urgent, so it does not matter if canWait has seen an old version of these.
+func (r guardReconciler) requestPasses(ctx context.Context, q queue, versions ...client.Object) {
+	guardNamed := func(name string) reconcile.Request {
+		return reconcile.Request{NamespacedName: client.ObjectKey{Name: name}}
 	}
+	var nodes []string
+	for _, o := range versions {
+		if _, isNode := o.(*corev1.Node); isNode {
+			q.Add(guardNamed(resources.GuardName(o.GetName())))
+		} else if isPartOfGuard(o) {
+			q.Add(guardNamed(o.GetName()))
+		} else {
+			nodes = append(nodes, r.listAffectedNodes(ctx, o)...)
+		}
+	}
+	slices.Sort(nodes)
+	for _, node := range slices.Compact(nodes) {
+		if request := guardNamed(resources.GuardName(node)); r.canWait(ctx, node) {
+			q.AddAfter(request, collectGuardChanges)
+		} else {
+			q.Add(request)
+		}
+	}
+}
+
+func isPartOfGuard(o client.Object) bool {
+	switch o.(type) {
+	case *appsv1.Deployment, *policyv1.PodDisruptionBudget:
+		return resources.IsGuardName(o.GetName())
+	}
+	return false
+}
+
+// canWait reports whether a node has its guard, and no drain waits for that guard to go.
+func (r guardReconciler) canWait(ctx context.Context, node string) bool {
+	var n corev1.Node
+	guard := client.ObjectKey{Namespace: r.settings.Namespace, Name: resources.GuardName(node)}
+	return r.client.Get(ctx, client.ObjectKey{Name: node}, &n, client.UnsafeDisableDeepCopy) == nil && !beingEmptied(&n) &&
+		r.client.Get(ctx, guard, &appsv1.Deployment{}, client.UnsafeDisableDeepCopy) == nil
+}
+
+// listAffectedNodes names the nodes whose guards an object of a volume or a pool may matter to.
+func (r guardReconciler) listAffectedNodes(ctx context.Context, changed client.Object) (nodes []string) {
 	switch o := changed.(type) {
-	case *corev1.Node:
-		add(o.Name)
 	case *corev1.Pod:
 		if o.Labels[v1alpha1.LabelRole] == v1alpha1.RoleReplica && o.Spec.NodeName != "" {
-			add(o.Spec.NodeName)
+			nodes = append(nodes, o.Spec.NodeName)
 		}
 	case *v1alpha1.StoragePool:
 		for _, e := range o.Status.Nodes {
-			add(e.Name)
+			nodes = append(nodes, e.Name)
 		}
 	case *v1alpha1.Volume:
 		for _, replica := range o.Status.Replicas {
-			add(replica.Node)
+			nodes = append(nodes, replica.Node)
 		}
-		if len(o.Status.Replicas) == 0 {
-			return r.listAllGuards(ctx)
+		if len(o.Status.Replicas) == 0 { // its extents may be anywhere
+			return r.listAllNodes(ctx)
 		}
 	default:
-		if resources.IsGuardName(o.GetName()) {
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Name: o.GetName()}}}
-		}
 		if v := new(v1alpha1.Volume); r.client.Get(ctx, client.ObjectKey{Name: o.GetName()}, v) == nil { // the budget of a volume
-			return r.listAffected(ctx, v)
+			return r.listAffectedNodes(ctx, v)
 		}
 	}
-	return requests
+	return nodes
 }
 
-// listAllGuards names the guards of all nodes: the extents of a volume without replicas may be anywhere.
-func (r guardReconciler) listAllGuards(ctx context.Context) (requests []reconcile.Request) {
+func (r guardReconciler) listAllNodes(ctx context.Context) (names []string) {
 	var nodes corev1.NodeList
 	if err := r.client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		ctrl.LoggerFrom(ctx).Error(err, "list nodes")
 	}
 	for i := range nodes.Items {
-		requests = append(requests, r.listAffected(ctx, &nodes.Items[i])...)
+		names = append(names, nodes.Items[i].Name)
 	}
-	return requests
+	return names
 }
 
 // Reconcile is one pass over the guard of one node.

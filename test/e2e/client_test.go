@@ -38,8 +38,9 @@ func connectClient(kubeconfig string) error {
 
 // kindsByVersion lists the kinds that a query can name.
 var kindsByVersion = map[schema.GroupVersion][]string{
-	{Version: "v1"}:                                        {"Event", "Namespace", "Node", "PersistentVolume", "PersistentVolumeClaim", "Pod", "Secret", "Service"},
-	{Group: "storage.k8s.io", Version: "v1"}:               {"StorageClass", "VolumeAttachment", "VolumeAttributesClass"},
+	{Version: "v1"}:                                        {"Event", "LimitRange", "Namespace", "Node", "PersistentVolume", "PersistentVolumeClaim", "Pod", "Secret", "Service"},
+	{Group: "apps", Version: "v1"}:                         {"Deployment"},
+	{Group: "storage.k8s.io", Version: "v1"}:               {"CSIStorageCapacity", "StorageClass", "VolumeAttachment", "VolumeAttributesClass"},
 	{Group: "snapshot.storage.k8s.io", Version: "v1"}:      {"VolumeSnapshot", "VolumeSnapshotClass", "VolumeSnapshotContent"},
 	{Group: "groupsnapshot.storage.k8s.io", Version: "v1"}: {"VolumeGroupSnapshot", "VolumeGroupSnapshotClass", "VolumeGroupSnapshotContent"},
 	{Group: "cask.storage", Version: "v1alpha1"}:           {"ProtectionPolicy", "Snapshot", "StoragePool", "Volume"},

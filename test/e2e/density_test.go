@@ -50,14 +50,18 @@ func TestBusyNode(t *testing.T) {
 	if *attachedCount == 0 {
 		t.Skip("measurement: make measure-density runs it with -attached")
 	}
-	ns, v := written(t)
+	ns := namespace(t)
+	class(t, ns, nil)
+	apply(t, "{apiVersion: v1, kind: LimitRange, metadata: {name: cpu, namespace: "+ns+"}, spec: {limits: [{type: Container, defaultRequest: {cpu: 500m}}]}}")
+	using(t, ns, "app", nodes(t)[0], pvc{name: "data"})
+	v := volumeOf(t, ns)
 	for _, node := range nodes(t) {
 		apply(t, fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {name: %s, namespace: %s}, spec: {nodeName: %[1]q, terminationGracePeriodSeconds: 0, containers: [{name: c, "+
-			"image: %[3]q, imagePullPolicy: IfNotPresent, command: [sh, -c, 'yes >/dev/null & yes >/dev/null'], resources: {requests: {cpu: 500m}}}]}}", node, ns, image))
+			"image: %[3]q, imagePullPolicy: IfNotPresent, command: [sh, -c, 'yes >/dev/null & yes >/dev/null']}]}}", node, ns, image))
 		ready(t, ns, node)
 	}
 	commit := func() string {
-		return sh(t, ns, "app", "rm -f /data/log; timeout 20 dd if=/dev/zero of=/data/log bs=4k oflag=dsync; echo $(($(stat -c %s /data/log) / 4096 / 20))")
+		return sh(t, ns, "app", "rm -f /data/log; timeout 20 dd if=/dev/zero of=/data/log bs=4k oflag=dsync || true; echo $(($(stat -c %s /data/log) / 4096 / 20))")
 	}
 	commit()
 	const requests = "{.items[*].status.containerStatuses[*].resources.requests.cpu}"

@@ -42,7 +42,8 @@ func TestHelm(t *testing.T) {
 	ready(t, ns, "app")
 	sh(t, ns, "app", "echo kept >/data/file; sync")
 
-	release(t, "upgrade", "cask", *chart, "--reuse-values", "--set", "volumeUpdates.atOnce=5", "--wait")
+	release(t, "upgrade", "cask", *chart, "--reuse-values", "--set", "volumeUpdates.atOnce=5,storageCapacity.enabled=true", "--wait")
+	awaitField(t, 2*time.Minute, query{kind: "CSIStorageCapacity", ns: elsewhere}, "{.items[*].storageClassName}", strings.TrimSpace(strings.Repeat("cask ", len(nodes(t)))))
 	sh(t, ns, "app", "echo more >>/data/file; sync")
 
 	release(t, "uninstall", "cask", "--wait")

@@ -23,8 +23,9 @@ import (
 )
 
 // Start brings an API server up for the test and returns an administrator's
-// configuration and client. The namespace cask-system exists.
-func Start(t *testing.T) (*rest.Config, client.Client) {
+// configuration and client. The namespace cask-system exists. featureGates are
+// the API server's, such as WatchList=false.
+func Start(t *testing.T, featureGates ...string) (*rest.Config, client.Client) {
 	t.Helper()
 	assets := assetsDir(t)
 	root := repotest.FindRoot()
@@ -34,6 +35,9 @@ func Start(t *testing.T) (*rest.Config, client.Client) {
 		ErrorIfCRDPathMissing: true,
 		// A start that misses this limit begins again, which only adds load to a busy machine.
 		ControlPlaneStartTimeout: 2 * time.Minute,
+	}
+	for _, gate := range featureGates {
+		env.ControlPlane.GetAPIServer().Configure().Append("feature-gates", gate)
 	}
 	cfg, err := env.Start()
 	if err != nil {

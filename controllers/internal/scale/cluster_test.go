@@ -1,74 +1,85 @@
 package scale
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"log/slog"
-	"net/http"
+	"net"
 	"os"
-	"strings"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/container-storage-interface/spec/lib/go/csi"
 	"github.com/go-logr/logr"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/config"
-	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers"
 	"github.com/cask-storage/cask/controllers/internal/apitest"
-	"github.com/cask-storage/cask/csi/controller"
 	"github.com/cask-storage/cask/deploy/manifests"
 )
 
 const poolName = "default"
 
+// Controllers of Kubernetes. The garbage collector watches all kinds, which costs CPU time.
+const (
+	forPods  = "deployment,replicaset"
+	forSleep = forPods + ",garbagecollector"
+)
+
 // cluster is the real parts, and what the stand-ins know.
 type cluster struct {
 	*testing.T
-	admin        *rest.Config
-	api          client.Client // an administrator's
-	cached       client.Reader // what the stand-ins watch
-	csi          *controller.Server
-	stopOperator func()
-	traffic      traffic // of the operator and the CSI controller
-	nodes        []string
-	dead         string // the node whose kubelet is silent
-	claims       int
-	written      int64          // bytes that applications have written on each node
-	calls        sync.WaitGroup // of the provisioner
+	admin      *rest.Config
+	api        client.Client               // an administrator's
+	cached     client.Reader               // what the stand-ins watch
+	containers map[string]corev1.Container // of the manifest's Deployments, by name
+
+	operator, driver *program
+	metricsAddress   string // of the operator
+	csi              csi.ControllerClient
+	traffic          traffic // of both programs
+
+	nodes   []string
+	dead    string             // the node whose kubelet is silent
+	claims  int                // created so far
+	written int64              // bytes that applications have written on each node
+	served  map[types.UID]bool // target pods that have had an epoch
+	calls   sync.WaitGroup     // of the sidecars
 }
 
-func newCluster(t *testing.T, nodes, podsPerNode int) *cluster {
+// newCluster has a node for each number of pod slots.
+func newCluster(t *testing.T, kubeControllers string, slots ...int) *cluster {
 	ctrl.SetLogger(logr.Discard())
-	cfg, api := apitest.Start(t)
+	// Lists in one piece cost the operator more memory than streamed ones. And the API server would
+	// stream the watches of kwok, which fails with an old etcd.
+	cfg, api := apitest.Start(t, "WatchList=false")
 	cfg.WarningHandler = rest.NoWarnings{}
-	c := &cluster{T: t, admin: cfg, api: api}
+	c := &cluster{T: t, admin: cfg, api: api, containers: map[string]corev1.Container{}, served: map[types.UID]bool{}}
+	c.must(buildPrograms())
 	c.install()
 	apitest.ForbidDenials(t, cfg)
 	apitest.StartProgram(t, cfg, "kube-scheduler")
-	apitest.StartProgram(t, cfg, "kube-controller-manager", "--controllers=deployment,replicaset")
-	informers, err := cache.New(cfg, cache.Options{Scheme: controllers.Scheme(), DefaultUnsafeDisableDeepCopy: new(true)})
-	c.must(err)
-	c.cached = informers
-	c.background(informers.Start)
-	informers.WaitForCacheSync(t.Context())
-	for i := range nodes {
-		c.addNode(fmt.Sprintf("node%d", i), podsPerNode)
+	apitest.StartProgram(t, cfg, "kube-controller-manager", "--controllers="+kubeControllers)
+	c.startCache()
+	for i, n := range slots {
+		c.addNode(fmt.Sprint("node", i), n)
 	}
+	c.startKubelets()
 	c.startOperator()
-	c.startCSI()
+	c.startDriver()
 	t.Cleanup(c.calls.Wait)
 	return c
 }
@@ -81,58 +92,72 @@ func (c *cluster) install() {
 	objects, err := manifests.Parse(text)
 	c.must(err)
 	for _, o := range objects {
-		if kind := o.GetObjectKind().GroupVersionKind().Kind; kind != "Deployment" && kind != "DaemonSet" && kind != "ResourceQuota" {
+		switch o.GetObjectKind().GroupVersionKind().Kind {
+		case "DaemonSet", "ResourceQuota":
+		case "Deployment":
+			c.noteContainers(o)
+		default:
 			c.must(client.IgnoreAlreadyExists(c.api.Create(c.Context(), o)))
 		}
 	}
 	c.must(c.api.Create(c.Context(), &v1alpha1.StoragePool{ObjectMeta: metav1.ObjectMeta{Name: poolName}, Spec: v1alpha1.StoragePoolSpec{Directory: "/var/lib/cask"}}))
 }
 
-// as has the rights of one of Cask's service accounts, and counts its requests.
-func (c *cluster) as(account string) *rest.Config {
-	cfg := rest.CopyConfig(c.admin)
-	cfg.Impersonate = rest.ImpersonationConfig{
-		UserName: "system:serviceaccount:" + v1alpha1.Namespace + ":" + account,
-		Groups:   []string{"system:serviceaccounts", "system:authenticated"},
+func (c *cluster) noteContainers(o client.Object) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
+	c.must(err)
+	var d appsv1.Deployment
+	c.must(runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &d))
+	for _, container := range d.Spec.Template.Spec.Containers {
+		c.containers[container.Name] = container
 	}
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return counter{&c.traffic, account, next} })
-	return cfg
 }
 
+// startContainer runs a program with the manifest's arguments and environment, and further arguments.
+func (c *cluster) startContainer(name, binary, account string, args ...string) *program {
+	container, kubeconfig := c.containers[name], c.startProxy(account)
+	env := []string{"KUBECONFIG=" + kubeconfig} // for the operator
+	if binary == "csi" {
+		args = append(args, "--kubeconfig="+kubeconfig)
+	}
+	for _, e := range container.Env {
+		env = append(env, e.Name+"="+e.Value)
+	}
+	return c.start(filepath.Join(programDir, binary), append(container.Args, args...), env)
+}
+
+// startOperator leaves leader election out: a busy machine could cost the operator its lease.
 func (c *cluster) startOperator() {
-	mgr, err := ctrl.NewManager(c.as("cask-operator"), ctrl.Options{Scheme: controllers.Scheme(), Cache: controllers.Cache(v1alpha1.Namespace),
-		Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)}})
+	free, err := net.Listen("tcp", "127.0.0.1:0")
 	c.must(err)
-	c.must(controllers.Setup(mgr, controllers.Options{Settings: controllers.DefaultSettings(), NodeFailureGrace: time.Second}))
-	c.stopOperator = c.background(mgr.Start)
+	c.metricsAddress = free.Addr().String()
+	c.must(free.Close())
+	c.operator = c.startContainer("operator", "operator", "cask-operator", "--leader-elect=false", "--health=0", "--metrics="+c.metricsAddress, "--node-failure-grace=1s")
 }
 
-func (c *cluster) startCSI() {
-	api, err := client.New(c.as("cask-csi-controller"), client.Options{Scheme: controllers.Scheme()})
+func (c *cluster) startDriver() {
+	socket := filepath.Join(programDir, "csi.sock") // the test's own directory may have too long a name
+	c.driver = c.startContainer("controller", "csi", "cask-csi-controller", "--endpoint="+socket, "--health=")
+	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
 	c.must(err)
-	c.csi = controller.New(controller.Options{Client: api, PlacementTimeout: time.Hour, Log: slog.New(slog.DiscardHandler)})
+	c.Cleanup(func() { _ = conn.Close() })
+	c.csi = csi.NewControllerClient(conn)
 }
 
-// background calls run until the test ends, or until stop is called.
-func (c *cluster) background(run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(c.Context())
+func (c *cluster) startCache() {
+	informers, err := cache.New(c.admin, cache.Options{Scheme: controllers.Scheme(), DefaultUnsafeDisableDeepCopy: new(true)})
+	c.must(err)
+	c.cached = informers
 	var running sync.WaitGroup
-	running.Go(func() {
-		if err := run(ctx); err != nil && ctx.Err() == nil {
-			c.Errorf("a part of the cluster has ended: %v", err)
-		}
-	})
+	running.Go(func() { c.report(informers.Start(c.Context())) })
 	c.Cleanup(running.Wait)
-	return func() {
-		cancel()
-		running.Wait()
-	}
+	informers.WaitForCacheSync(c.Context())
 }
 
 func (c *cluster) addNode(name string, pods int) {
 	room := corev1.ResourceList{"cpu": resource.MustParse("8"), "memory": resource.MustParse("32Gi"), "pods": *resource.NewQuantity(int64(pods), resource.DecimalSI)}
 	n := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux"}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux", labelKubelet: "runs"}},
 		Status: corev1.NodeStatus{Capacity: room, Allocatable: room, Conditions: []corev1.NodeCondition{
 			{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(time.Now().Add(-time.Hour))}}},
 	}
@@ -150,6 +175,14 @@ func (c *cluster) must(err error) {
 	}
 }
 
+// report is must for other goroutines. These fail when the test ends.
+func (c *cluster) report(err error) {
+	c.Helper()
+	if err != nil && c.Context().Err() == nil {
+		c.Error(err)
+	}
+}
+
 func (c *cluster) patch(o client.Object, mergePatch string) {
 	c.Helper()
 	c.must(c.api.Patch(c.Context(), o, client.RawPatch(types.MergePatchType, []byte(mergePatch))))
@@ -160,88 +193,4 @@ func list[L client.ObjectList](c *cluster, l L, options ...client.ListOption) L 
 	c.Helper()
 	c.must(c.cached.List(c.Context(), l, options...))
 	return l
-}
-
-// traffic counts requests other than watches.
-type traffic struct {
-	mu   sync.Mutex
-	sum  cost
-	last time.Time // of the last request
-}
-
-// cost is the traffic of some time.
-type cost struct {
-	requests map[string]int // by account, method and kind of object
-	total    int
-	writes   int
-	bytes    int // of the answers
-}
-
-// take returns the cost since the last call.
-func (t *traffic) take() cost {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	sum := t.sum
-	t.sum = cost{}
-	return sum
-}
-
-func (t *traffic) silence() time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return time.Since(t.last)
-}
-
-type counter struct {
-	*traffic
-	account string
-	next    http.RoundTripper
-}
-
-func (c counter) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := c.next.RoundTrip(r)
-	if err != nil || r.URL.Query().Has("watch") {
-		return answer, err
-	}
-	answer.Body = countedBody{answer.Body, c.traffic}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sum.requests == nil {
-		c.sum.requests = map[string]int{}
-	}
-	c.sum.requests[strings.TrimPrefix(c.account, "cask-")+" "+r.Method+" "+resourceOf(r.URL.Path)]++
-	c.sum.total++
-	if c.last = time.Now(); r.Method != http.MethodGet {
-		c.sum.writes++
-	}
-	return answer, nil
-}
-
-// resourceOf finds "pods" in /api/v1/namespaces/shop/pods/app.
-func resourceOf(path string) string {
-	parts := strings.Split(path, "/")
-	at := 3
-	if parts[1] == "apis" {
-		at++
-	}
-	if len(parts) > at+2 && parts[at] == "namespaces" {
-		at += 2
-	}
-	if len(parts) <= at {
-		return "discovery"
-	}
-	return parts[at]
-}
-
-type countedBody struct {
-	io.ReadCloser
-	to *traffic
-}
-
-func (b countedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.to.mu.Lock()
-	defer b.to.mu.Unlock()
-	b.to.sum.bytes += n
-	return n, err
 }

@@ -1,19 +1,19 @@
 package scale
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/container-storage-interface/spec/lib/go/csi"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/utils/ptr"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/internal/rules/placement"
 	"github.com/cask-storage/cask/internal/sys/waittest"
 )
@@ -33,91 +33,99 @@ func (c *cluster) await(what string, goal int, progress func() int) {
 			return
 		case now > best:
 			best, since = now, time.Now()
-		case time.Since(since) > 2*waittest.Patience:
+		case c.Failed():
+			c.FailNow()
+		case time.Since(since) > 3*waittest.Patience:
 			c.Fatalf("%s: %d of %d", what, now, goal)
 		}
 		c.stepKubelets()
 		c.stepTargets()
 		c.stepPools()
-		<-time.After(stepTime)
+		<-time.After(stepTime + time.Duration(c.claims)*time.Millisecond/2) // a step reads all volumes
 	}
 }
 
-// awaitSilence returns what the operator and the CSI controller have sent until they came to rest.
-func (c *cluster) awaitSilence() cost {
+// awaitSilence waits until the operator and the CSI controller have come to rest.
+func (c *cluster) awaitSilence() {
 	c.Helper()
 	began := time.Now()
-	c.await("seconds without a request", 2, func() int { return int(min(time.Since(began), c.traffic.silence()) / time.Second) })
-	return c.traffic.take()
+	c.await("seconds without a write", 2, func() int { return int(min(time.Since(began), c.traffic.silence()) / time.Second) })
 }
 
-// claim creates claims, and provisions and binds each as soon as it is placed.
-func (c *cluster) claim(n int) {
-	for range n {
-		c.claims++
-		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("data", c.claims)},
-			Spec: corev1.PersistentVolumeClaimSpec{AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-				Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": *resource.NewQuantity(claimSize, resource.BinarySI)}}}}
-		c.must(c.api.Create(c.Context(), pvc))
-		c.calls.Go(func() { // ends with the test's context
-			if err := c.provision(pvc); err != nil && c.Context().Err() == nil {
-				c.Errorf("claim %s: %v", pvc.Name, err)
-			}
-		})
-	}
-}
-
-func (c *cluster) provision(pvc *corev1.PersistentVolumeClaim) error {
-	name := "pvc-" + string(pvc.UID)
-	_, err := c.csi.CreateVolume(c.Context(), &csi.CreateVolumeRequest{Name: name, CapacityRange: &csi.CapacityRange{RequiredBytes: claimSize},
-		Parameters: map[string]string{"csi.storage.k8s.io/pvc/namespace": pvc.Namespace, "csi.storage.k8s.io/pvc/name": pvc.Name},
-		VolumeCapabilities: []*csi.VolumeCapability{{
-			AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{}},
-			AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER}}}})
-	if err != nil {
-		return err
-	}
-	pvc.Spec.VolumeName = name
-	return c.api.Update(c.Context(), pvc)
-}
-
-// stepKubelets reports each scheduled pod as ready, and ends those that are deleted. A write that
-// fails is repeated in the next step, as in all stand-ins.
-func (c *cluster) stepKubelets() {
-	for _, pod := range list(c, &corev1.PodList{}).Items {
-		switch {
-		case pod.Spec.NodeName == "" || pod.Spec.NodeName == c.dead:
-		case pod.DeletionTimestamp != nil:
-			_ = c.api.Delete(c.Context(), pod.DeepCopy(), client.GracePeriodSeconds(0))
-		case pod.Status.Phase != corev1.PodRunning:
-			next := pod.DeepCopy()
-			next.Status.Phase = corev1.PodRunning
-			next.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}}
-			_ = c.api.Status().Update(c.Context(), next)
-		}
-	}
-}
-
-// stepTargets lets each new target take its epoch and report that it serves.
+// stepTargets lets the target of each volume report. A write that fails is repeated in the next
+// step, as in all stand-ins.
 func (c *cluster) stepTargets() {
-	for _, pod := range list(c, &corev1.PodList{}, client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleTarget}).Items {
-		v := new(v1alpha1.Volume)
-		c.must(c.cached.Get(c.Context(), client.ObjectKey{Name: pod.Labels[v1alpha1.LabelVolume]}, v))
-		if pod.Status.Phase != corev1.PodRunning || pod.Spec.NodeName == c.dead || v.Status.Target.Pod == pod.Name {
-			continue
+	running := map[string][]*corev1.Pod{} // by volume
+	pods := list(c, &corev1.PodList{}).Items
+	for i := range pods {
+		if pod := &pods[i]; pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil && pod.Spec.NodeName != c.dead {
+			running[pod.Labels[v1alpha1.LabelVolume]] = append(running[pod.Labels[v1alpha1.LabelVolume]], pod)
 		}
-		v = v.DeepCopy()
-		st := &v.Status
-		st.Epoch++
-		st.State, st.Initialized, st.Target.Pod, st.Target.Node = v1alpha1.VolumeHealthy, true, pod.Name, pod.Spec.NodeName
-		for i := range st.Replicas {
-			if st.Replicas[i].State = v1alpha1.ReplicaInSync; st.Replicas[i].Node == c.dead {
-				st.Replicas[i].State, st.State = v1alpha1.ReplicaUnknown, v1alpha1.VolumeDegraded
+	}
+	for _, v := range list(c, &v1alpha1.VolumeList{}).Items {
+		if target := c.findTarget(&v, running[v.Name]); target != nil && !c.hasReported(&v, target) {
+			if c.api.Status().Update(c.Context(), c.describe(v.DeepCopy(), target)) == nil {
+				c.served[target.UID] = true
 			}
 		}
-		meta.SetStatusCondition(&st.Conditions, metav1.Condition{Type: v1alpha1.ConditionServing, Status: metav1.ConditionTrue, Reason: "Serving"})
-		_ = c.api.Status().Update(c.Context(), v)
 	}
+}
+
+// findTarget returns the pod that has the volume's epoch, or takes it over. It returns nil until
+// the replicas on all nodes that live have started.
+func (c *cluster) findTarget(v *v1alpha1.Volume, running []*corev1.Pod) (target *corev1.Pod) {
+	for _, r := range v.Status.Replicas {
+		if r.Node != c.dead && !slices.ContainsFunc(running, func(pod *corev1.Pod) bool { return pod.Labels[v1alpha1.LabelReplica] == r.ID }) {
+			return nil
+		}
+	}
+	for _, pod := range running {
+		switch {
+		case pod.Labels[v1alpha1.LabelRole] != v1alpha1.RoleTarget:
+		case !c.served[pod.UID]:
+			return pod
+		case pod.Name == v.Status.Target.Pod:
+			target = pod
+		}
+	}
+	return target
+}
+
+func attachmentID(v *v1alpha1.Volume) string {
+	return ptr.Deref(v.Spec.Attachment, v1alpha1.VolumeAttachment{}).ID
+}
+
+func (c *cluster) replicaState(r v1alpha1.VolumeReplica) string {
+	if r.Node == c.dead {
+		return v1alpha1.ReplicaOffline
+	}
+	return v1alpha1.ReplicaInSync
+}
+
+func (c *cluster) hasReported(v *v1alpha1.Volume, target *corev1.Pod) bool {
+	return v.Status.Target.Pod == target.Name && v.Status.Target.Attachment == attachmentID(v) &&
+		!slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.State != c.replicaState(r) })
+}
+
+// describe writes the status of a target that serves, with as many conditions as a real one has.
+func (c *cluster) describe(v *v1alpha1.Volume, target *corev1.Pod) *v1alpha1.Volume {
+	st := &v.Status
+	if st.Target.Pod != target.Name {
+		st.Epoch++
+	}
+	st.State, st.Initialized, st.Size = v1alpha1.VolumeHealthy, true, &v.Spec.Size
+	st.Target.Pod, st.Target.Node, st.Target.Attachment = target.Name, target.Spec.NodeName, attachmentID(v)
+	healthy := members.AllInSync()
+	for i := range st.Replicas {
+		if st.Replicas[i].State = c.replicaState(st.Replicas[i]); st.Replicas[i].Node == c.dead {
+			st.State, healthy.Status, healthy.Reason = v1alpha1.VolumeDegraded, metav1.ConditionFalse, "ReplicaOffline"
+		}
+	}
+	meta.SetStatusCondition(&st.Conditions, healthy)
+	for _, name := range []string{v1alpha1.ConditionServing, v1alpha1.ConditionIntact, v1alpha1.ConditionSettled, v1alpha1.ConditionResized, v1alpha1.ConditionPrefix} {
+		meta.SetStatusCondition(&st.Conditions, metav1.Condition{Type: name, Status: metav1.ConditionTrue, Reason: name, Message: "a stand-in plays the target"})
+	}
+	return v
 }
 
 // stepPools reports the extents of all replicas.
@@ -142,24 +150,6 @@ func (c *cluster) stepPools() {
 	}
 }
 
-// reportNode writes the condition Ready of a node.
-func (c *cluster) reportNode(name string, ready corev1.ConditionStatus) {
-	var n corev1.Node
-	c.must(c.api.Get(c.Context(), client.ObjectKey{Name: name}, &n))
-	condition := &n.Status.Conditions[0]
-	if condition.LastHeartbeatTime = metav1.NewTime(time.Now().Add(time.Duration(c.written>>30) * time.Second)); condition.Status != ready {
-		condition.Status, condition.LastTransitionTime = ready, metav1.Now()
-	}
-	c.must(c.api.Status().Update(c.Context(), &n))
-}
-
-// killNode does what Kubernetes does when a kubelet falls silent.
-func (c *cluster) killNode(name string) {
-	c.dead = name
-	c.reportNode(name, corev1.ConditionUnknown)
-	c.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, `{"spec":{"taints":[{"key":"node.kubernetes.io/unreachable","effect":"NoSchedule"}]}}`)
-}
-
 func (c *cluster) countVolumes(is func(*v1alpha1.Volume) bool) (n int) {
 	for _, v := range list(c, &v1alpha1.VolumeList{}).Items {
 		if is(&v) {
@@ -176,5 +166,13 @@ func (c *cluster) awaitServing(n int) {
 		return c.countVolumes(func(v *v1alpha1.Volume) bool {
 			return meta.IsStatusConditionTrue(v.Status.Conditions, v1alpha1.ConditionServing) && v.Status.Target.Node != c.dead && v.Status.Provisioning == ""
 		})
+	})
+}
+
+// awaitAvailable waits until Kubernetes has nothing more to report about Deployments.
+func (c *cluster) awaitAvailable() {
+	c.Helper()
+	c.await("available Deployments", len(list(c, &appsv1.DeploymentList{}).Items), func() int {
+		return len(slices.DeleteFunc(list(c, &appsv1.DeploymentList{}).Items, func(d appsv1.Deployment) bool { return d.Status.AvailableReplicas == 0 }))
 	})
 }

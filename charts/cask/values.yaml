@@ -96,7 +96,7 @@ resources:
       cpu: 50m
       memory: 64Mi
     limits:
-      memory: 256Mi
+      memory: 512Mi
   csiController:
     requests:
       cpu: 20m

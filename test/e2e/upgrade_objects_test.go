@@ -19,6 +19,7 @@ type bystanders struct {
 	snapshotted  string            // checksum of the file in the snapshot; empty without one
 	cloneVolume  string
 	diskLocation string
+	unusedSum    string // checksum of the file on the claim that no pod uses
 }
 
 const (
@@ -39,6 +40,8 @@ func createBystanders(t *testing.T, release string) bystanders {
 	class(t, b.ns, single)
 	using(t, b.ns, "app", b.node, pvc{name: "data"})
 	b.sums["app"] = sh(t, b.ns, "app", fillFile+sumFile)
+	class(t, b.ns+"-unused", nil)
+	b.unusedSum = b.visitUnused(t, fillFile+sumFile)
 	if isV010(release) {
 		return b
 	}
@@ -61,6 +64,31 @@ func createBystanders(t *testing.T, release string) bystanders {
 	apply(t, fmt.Sprintf("{apiVersion: cask.storage/v1alpha1, kind: ProtectionPolicy, metadata: {name: often, namespace: %s}, "+
 		"spec: {selector: {matchLabels: {scheduled: 'true'}}, keep: {last: 1}, schedule: '* * * * *'}}", b.ns))
 	return b
+}
+
+// visitUnused runs a script on a volume that has no pod otherwise.
+func (b bystanders) visitUnused(t *testing.T, script string) string {
+	t.Helper()
+	using(t, b.ns, "visitor", b.node, pvc{name: "unused", class: b.ns + "-unused"})
+	defer deleteAndWait(t, thePod(b.ns, "visitor"))
+	return sh(t, b.ns, "visitor", script)
+}
+
+// putUnusedToSleep is for after an upgrade, which must not do that by itself.
+func (b bystanders) putUnusedToSleep(t *testing.T) {
+	t.Helper()
+	v := getField(t, theClaim(b.ns, "unused"), "{.spec.volumeName}")
+	status(t, time.Minute, v, "{.status.state}{.spec.sleepAfter}", "Healthy")
+	patch(t, v, `{"sleepAfter":"10s"}`)
+	asleep(t, v)
+}
+
+// checkUnused is for after a step back: the earlier release must start a volume that slept.
+func (b bystanders) checkUnused(t *testing.T) {
+	t.Helper()
+	if got := b.visitUnused(t, sumFile); got != b.unusedSum {
+		t.Errorf("the file of the volume that slept has checksum %s, want %s", got, b.unusedSum)
+	}
 }
 
 func (b bystanders) locateDiskVolume(t *testing.T) string {

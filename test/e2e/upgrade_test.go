@@ -44,9 +44,11 @@ func TestUpgrade(t *testing.T) {
 		fmt.Fprintf(&summary, "round %d: upgrade %.1f s", round, pause.Seconds())
 		checkAttachPods(t, others)
 		others.check(t)
+		others.putUnusedToSleep(t)
 
 		pause = change(t, others, fmt.Sprint("step back ", round), wantReturnPause, func() { stepBack(t, earlier) })
 		fmt.Fprintf(&summary, ", step back %.1f s\n", pause.Seconds())
+		others.checkUnused(t)
 		others.restartApp(t)
 		others.check(t)
 		nothingLost(t)

@@ -11,8 +11,10 @@ import (
 
 // How long a target waits for the one that it replaces.
 const (
-	maxStandby   = 30 * time.Second // until Kubernetes has ended it
-	maxStop      = 5 * time.Second  // once it no longer serves
+	// maxStandby is until Kubernetes has ended it. That takes minutes when many Deployments change
+	// at once. A target that is gone counts as serving for so long only if the operator is down too.
+	maxStandby   = 5 * time.Minute
+	maxStop      = 5 * time.Second // once it no longer serves
 	standbyCheck = 20 * time.Millisecond
 )
 

@@ -10,9 +10,10 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
-// TestAwaitRelease: something happens two seconds after a target has begun to stand by.
+// TestAwaitRelease: something happens two minutes after a target has begun to stand by, as when
+// Kubernetes has many Deployments to change.
 func TestAwaitRelease(t *testing.T) {
-	const event = 2 * time.Second
+	const event = 2 * time.Minute
 	status := func(change func(*v1alpha1.VolumeStatus)) func(*fake) {
 		return func(f *fake) { f.edit(func(v *v1alpha1.Volume) { change(&v.Status) }) }
 	}

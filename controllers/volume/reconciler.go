@@ -47,6 +47,7 @@ type Reconciler struct {
 	Settings resources.Settings
 
 	ledger          ledger
+	retries         retryBudget
 	serviceRefusals sync.Map // by volume: State.ServiceRefusal
 
 	allotting sync.Mutex // see allot.go; taken before the ledger's lock
@@ -109,6 +110,9 @@ func (r *Reconciler) newGatherer() gatherer {
 
 // Reconcile is one pass over one Volume.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	if v := new(v1alpha1.Volume); r.Client.Get(ctx, req.NamespacedName, v, client.UnsafeDisableDeepCopy) == nil && !r.retries.allows(v) {
+		return ctrl.Result{RequeueAfter: wait.Jitter(retryLater, 1)}, nil
+	}
 	state, err := r.newGatherer().gather(ctx, req.Name)
 	if apierrors.IsNotFound(err) {
 		r.serviceRefusals.Delete(req.Name)

@@ -79,7 +79,7 @@ imagePullPolicy: {{ . }}
 {{- end }}
 
 {{- define "cask.defaultResources" -}}
-operator: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
+operator: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}
 csiController: {requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 256Mi}}
 csiSidecars: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
 csiNode: {requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 256Mi}}

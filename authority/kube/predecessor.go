@@ -37,6 +37,15 @@ func (v *Volume) AwaitRelease(ctx context.Context, pod string) {
 	}
 }
 
+// AwaitSuccessor is AwaitRelease for whichever other pod has the epoch.
+func (v *Volume) AwaitSuccessor(ctx context.Context) {
+	reading, cancel := context.WithTimeout(ctx, maxStop)
+	defer cancel()
+	if obj, err := v.read(reading); err == nil && obj.Status.Target.Pod != v.o.Pod {
+		v.AwaitRelease(ctx, obj.Status.Target.Pod)
+	}
+}
+
 func (v *Volume) heldBy(pod string) (holds, serves bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -49,3 +49,23 @@ func TestAwaitRelease(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitSuccessor(t *testing.T) {
+	for holder, want := range map[string]time.Duration{"new": time.Minute, "old": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			f.edit(func(v *v1alpha1.Volume) {
+				v.Status.Holder, v.Status.Target.Pod = holder+"/1", holder
+				v.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionServing, Status: metav1.ConditionTrue}}
+			})
+			v := open(f, "old", "node1")
+			following(t, v)
+			defer time.AfterFunc(time.Minute, func() { f.edit(func(v *v1alpha1.Volume) { v.Status.Holder = "" }) }).Stop()
+			start := time.Now()
+			v.AwaitSuccessor(t.Context())
+			if took := time.Since(start); (took - want).Abs() > 2*standbyCheck {
+				t.Errorf("held by %s: waited %v, want %v", holder, took, want)
+			}
+		})
+	}
+}

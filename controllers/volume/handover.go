@@ -23,6 +23,8 @@ import (
 //	                                       update would keep both until one is ready.
 //	the old pod does not give its epoch    The new one takes over after a limit, as after
 //	back                                   any failure. Epochs keep the data safe.
+//	the old pod's kubelet is slow to end   The old target, once superseded, does not exit
+//	it                                     while the new one serves. So it is not restarted.
 //	the new pod stands by, but then does   The volume keeps its turn, so the release
 //	not serve                              spreads no further.
 

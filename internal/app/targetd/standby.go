@@ -16,24 +16,25 @@ func (c Config) awaitTurn(ctx context.Context) (target.Settings, error) {
 	if err != nil || c.AwaitPredecessor == nil {
 		return settings, err
 	}
-	c.standBy(ctx)
+	// Kubernetes ends the predecessor only when this pod is ready. Hosts that the Service sends
+	// here already wait in the listener's queue.
+	c.standBy(ctx, c.AwaitPredecessor, "/healthz", "/readyz")
 	if err := ctx.Err(); err != nil {
 		return settings, err
 	}
 	return c.Cluster.First(ctx)
 }
 
-// standBy is ready while it waits, because Kubernetes ends the predecessor only then. Hosts that
-// the Service sends here already wait in the listener's queue.
-func (c Config) standBy(ctx context.Context) {
+// standBy answers the probes with these paths while it waits.
+func (c Config) standBy(ctx context.Context, wait func(context.Context), paths ...string) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
 	mux := http.NewServeMux()
-	for _, path := range []string{"/healthz", "/readyz"} {
+	for _, path := range paths {
 		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintln(w, "Standby: waiting for the previous target to stop")
+			fmt.Fprintln(w, "Standby: waiting for another target to stop")
 		})
 	}
 	wg.Go(func() { // ends with ctx
@@ -41,5 +42,5 @@ func (c Config) standBy(ctx context.Context) {
 			c.Log.Error("no probes while this target stands by", "err", err)
 		}
 	})
-	c.AwaitPredecessor(ctx)
+	wait(ctx)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cask-storage/cask/internal/sys/waittest"
 	"github.com/cask-storage/cask/pkg/scsi"
 	"github.com/cask-storage/cask/pkg/target"
+	"github.com/cask-storage/cask/pkg/volume"
 )
 
 // TestStandby: a target that stands by is ready and leaves the epoch alone. Then it serves.
@@ -37,6 +38,38 @@ func TestStandby(t *testing.T) {
 	close(released)
 	next.login(t, "a")
 	awaitOK(t, "http://"+next.Health+"/metrics")
+}
+
+// TestSupersededTargetStays: a target that exits is restarted, and takes the epoch back.
+func TestSupersededTargetStays(t *testing.T) {
+	old := newTarget(t, frontend.ISCSI)
+	next := old
+	hosts, health := listenLocal(t), listenLocal(t)
+	next.Listen, old.Health = hosts.Addr().String(), health.Addr().String()
+	hosts.Close()
+	health.Close()
+	waits, done := make(chan struct{}), make(chan error, 1)
+	old.AwaitSuccessor = func(ctx context.Context) {
+		close(waits)
+		<-ctx.Done()
+	}
+	ctx, terminate := context.WithCancel(t.Context())
+	defer terminate()
+	go func() { done <- Run(ctx, old.Config) }() // ends with ctx
+	old.login(t, "a")
+
+	defer next.start(t)()
+	next.login(t, "a")
+	select {
+	case <-waits:
+	case err := <-done:
+		t.Fatalf("the old target exits while the next one serves: %v", err)
+	}
+	awaitOK(t, "http://"+old.Health+"/healthz")
+	terminate()
+	if err := <-done; !errors.Is(err, volume.ErrSuperseded) {
+		t.Errorf("the old target ends with %v", err)
+	}
 }
 
 func awaitOK(t *testing.T, url string) {

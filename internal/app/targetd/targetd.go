@@ -50,6 +50,8 @@ type Config struct {
 	Refused error
 	// AwaitPredecessor returns when the target that this one replaces has stopped. It may be nil.
 	AwaitPredecessor func(ctx context.Context)
+	// AwaitSuccessor returns when a target that has superseded this one has stopped. It may be nil.
+	AwaitSuccessor func(ctx context.Context)
 	// ReportThrottled records whether the volume is at its I/O limit. It may be nil.
 	ReportThrottled func(ctx context.Context, t target.Throttling) error
 	// ReportBusy records whether the volume has much I/O. It may be nil.
@@ -87,7 +89,13 @@ func Run(ctx context.Context, c Config) error {
 			return errors.Join(fmt.Errorf("read the settings of volume %s: %w", c.Volume, err), l.Close())
 		}
 	}
-	return c.newProcess(ctx, instance()).serve(ctx, l)
+	err = c.newProcess(ctx, instance()).serve(ctx, l)
+	if errors.Is(err, volume.ErrSuperseded) && c.AwaitSuccessor != nil {
+		// A slow kubelet may not know yet that this pod is deleted. It would start the process
+		// again, which would take the epoch from the successor.
+		c.standBy(ctx, c.AwaitSuccessor, "/healthz")
+	}
+	return err
 }
 
 // instance names this run of the target.

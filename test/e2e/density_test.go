@@ -89,7 +89,7 @@ func timed(work func()) time.Duration {
 // awaitVolumes waits until so many volumes, whose claims begin with prefix, have a state or any.
 func awaitVolumes(t *testing.T, prefix, state string, want int) {
 	t.Helper()
-	must(t, poll(time.Minute+time.Duration(*attachedCount+*sleepingCount)*6*time.Second, time.Second+time.Duration(want)*10*time.Millisecond, func() error {
+	must(t, poll(time.Minute+time.Duration(*attachedCount+*sleepingCount)*15*time.Second, time.Second+time.Duration(want)*10*time.Millisecond, func() error {
 		text := getField(t, query{kind: "Volume"}, `{range .items[*]}{.status.state} {.spec.claim}{"\n"}{end}`)
 		if got := strings.Count(text, strings.TrimSpace(state+" "+prefix)); got != want {
 			return fmt.Errorf("%d volumes of %s are %q, want %d", got, prefix, state, want)

@@ -68,6 +68,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	f.BoolVar(&o.leaderElection, "leader-elect", true, "use leader election: act only while holding the Lease cask-operator")
 	f.DurationVar(&o.nodeFailureGrace, "node-failure-grace", 8*time.Second,
 		"how long a node with volumes may be NotReady before its volumes are fenced from it and its pods move; 0 disables fencing")
+	f.IntVar(&o.settings.StartsPerNode, "volume-starts-per-node", 6, "how many new volumes may start a replica on one node at the same time; 0 means no limit")
 	f.IntVar(&o.settings.UpdatesAtOnce, "volume-updates-at-once", o.settings.UpdatesAtOnce,
 		"how many volumes may have their pods restarted at the same time for a new version or setting; 0 pauses these restarts")
 	images(f, &o.settings.Images)

@@ -104,7 +104,7 @@ func (p *pass) decide() error {
 }
 
 // routineReasons get no event: they occur when a volume starts or sleeps, or its target moves.
-var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated, reasonAsleep, reasonWaking}
+var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated, reasonAsleep, reasonWaking, reasonQueued}
 
 // finishPlan turns findings into conditions, a status write and events.
 func (p *pass) finishPlan() {
@@ -148,7 +148,7 @@ func (p *pass) placeReplicas() (bool, error) {
 		p.again(retryPlacement)
 		return false, nil
 	}
-	if err != nil {
+	if err != nil || p.queueForStart(placed) {
 		return false, err
 	}
 	return false, p.addFirstReplicas(placed) // what was chosen is recorded before it is built on

@@ -15,12 +15,14 @@ type tally struct {
 	services int64
 	turns    int64                       // volumes that have their turn to be updated
 	tasks    map[string]*v1alpha1.Volume // by name: those that have their turn to be awake
+	starting map[string]*v1alpha1.Volume // by name: see startedAt
 }
 
 // count adds a Volume with sign 1, and removes it with -1.
 func (t *tally) count(v *v1alpha1.Volume, sign int64) {
 	if t.space == nil {
 		t.space, t.pods, t.tasks = map[Location]int64{}, map[string]map[podID]int64{}, map[string]*v1alpha1.Volume{}
+		t.starting = map[string]*v1alpha1.Volume{}
 	}
 	for _, r := range v.Status.Replicas {
 		if !r.Released {
@@ -41,6 +43,10 @@ func (t *tally) count(v *v1alpha1.Volume, sign int64) {
 	}
 	if delete(t.tasks, v.Name); sign > 0 && hasWakeTurn(&v.Status) {
 		t.tasks[v.Name] = v
+	}
+	delete(t.starting, v.Name)
+	if _, starts := startedAt(v); starts && sign > 0 {
+		t.starting[v.Name] = v
 	}
 }
 

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -15,26 +14,37 @@ import (
 // Hundreds of new volumes can wait for room. Their passes take turns, and each may write a new
 // message. They would occupy all workers, and so delay the volumes that make room or need repair.
 const (
-	retriesPerSecond = 1
+	retriesPerSecond = 2
 	retriesAtOnce    = 20
 	// retryLater is when a volume whose pass was left out asks again. That costs no request.
-	retryLater = 5 * time.Second
+	retryLater = time.Second
 )
 
-// retryBudget limits the passes of new volumes that were refused a place. The zero value is ready.
+// retryBudget limits the passes of new volumes that have no place yet. The zero value is ready.
 type retryBudget struct {
-	once    sync.Once
-	limiter *rate.Limiter
+	once            sync.Once
+	refused, queued *rate.Limiter // apart, because a refusal can last for ever
 }
 
 // allows reports whether a volume has its pass now.
 func (b *retryBudget) allows(v *v1alpha1.Volume) bool {
-	b.once.Do(func() { b.limiter = rate.NewLimiter(retriesPerSecond, retriesAtOnce) })
-	return !waitsForRoom(v) || b.limiter.Allow()
+	b.once.Do(func() {
+		b.refused, b.queued = rate.NewLimiter(retriesPerSecond, retriesAtOnce), rate.NewLimiter(retriesPerSecond, retriesAtOnce)
+	})
+	switch whyUnplaced(v) {
+	case ReasonInsufficientResources, ReasonInsufficientCapacity, ReasonNoServiceAddresses:
+		return b.refused.Allow()
+	case reasonQueued:
+		return b.queued.Allow()
+	}
+	return true
 }
 
-func waitsForRoom(v *v1alpha1.Volume) bool {
+// whyUnplaced returns the reason for which a new volume waits, or "".
+func whyUnplaced(v *v1alpha1.Volume) string {
 	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced)
-	return len(v.Status.Replicas) == 0 && v.DeletionTimestamp == nil && c != nil && c.Status == metav1.ConditionFalse && c.ObservedGeneration == v.Generation &&
-		slices.Contains([]string{ReasonInsufficientResources, ReasonInsufficientCapacity, ReasonNoServiceAddresses}, c.Reason)
+	if len(v.Status.Replicas) > 0 || v.DeletionTimestamp != nil || c == nil || c.Status != metav1.ConditionFalse || c.ObservedGeneration != v.Generation {
+		return ""
+	}
+	return c.Reason
 }

@@ -52,6 +52,8 @@ type Settings struct {
 	// UpdatesAtOnce is how many volumes may have their pods restarted at the same time
 	// for a new version or setting; 0 restarts none.
 	UpdatesAtOnce int
+	// StartsPerNode is how many new volumes may start a replica on a node at the same time; 0 is no limit.
+	StartsPerNode int
 	// LogLevel is the --log-level of targets, replicas, IO containers and drain guards. Empty: no flag.
 	LogLevel string
 	// PoolSELinuxType is the SELinux type of IO containers and replicas. Empty: the runtime's default.

@@ -1,0 +1,50 @@
+package volume
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+)
+
+// New volumes start a few at a time on each node. A kubelet that starts dozens of pods at once is
+// slow for all its pods, and replicas that get too little CPU time miss their target's deadlines.
+// A volume waits for the nodes that are best for it: a short wait must not decide where data lives.
+
+const reasonQueued = "Queued"
+
+// maxStart keeps volumes that cannot start from blocking the others.
+const maxStart = time.Minute
+
+// startedAt returns when a volume was placed, if its target has not served yet.
+func startedAt(v *v1alpha1.Volume) (at time.Time, starts bool) {
+	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced)
+	if c == nil || c.Status != metav1.ConditionTrue || v.Status.State != v1alpha1.VolumePending || v.DeletionTimestamp != nil {
+		return at, false
+	}
+	return c.LastTransitionTime.Time, true
+}
+
+// queueForStart reports whether a new volume must wait before it is placed on these sites.
+func (p *pass) queueForStart(sites []Site) bool {
+	starting := map[string]int{}
+	for _, other := range p.Room.starting {
+		if at, _ := startedAt(other); p.Now.Sub(at) < maxStart {
+			for _, r := range other.Status.Replicas {
+				starting[r.Node]++
+			}
+		}
+	}
+	for _, s := range sites {
+		if limit := p.settings.StartsPerNode; limit > 0 && starting[s.Node] >= limit {
+			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, reasonQueued, fmt.Sprintf(
+				"volume %s is placed when other new volumes have started; each node starts %d at a time", p.Volume.Name, limit))
+			p.again(retryLater)
+			return true
+		}
+	}
+	return false
+}

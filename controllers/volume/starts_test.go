@@ -1,0 +1,45 @@
+package volume
+
+import (
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
+)
+
+func TestNewVolumesStartInTurns(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit  int
+		change func(other *bench)
+		after  time.Duration
+		waits  bool
+	}{
+		"the other starts":       {1, func(*bench) {}, 0, true},
+		"two start at once":      {2, func(*bench) {}, 0, false},
+		"no limit":               {0, func(*bench) {}, 0, false},
+		"the other serves":       {1, (*bench).serve, 0, false},
+		"the other cannot start": {1, func(*bench) {}, maxStart + time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			other, b := newBench(t), newBench(t)
+			other.settle()
+			c.change(other)
+			var sum tally
+			sum.count(other.s.Volume, 1)
+			b.s.Now, b.s.Room, b.settings.StartsPerNode = time.Now().Add(c.after), new(census).sumRoom(&sum, b.settings), c.limit
+			b.settle()
+			st := &b.s.Volume.Status
+			queued := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionPlaced).Reason == reasonQueued
+			if plan, _ := b.pass(); queued != c.waits || queued != (len(st.Replicas) == 0) || queued && plan.Again == 0 {
+				t.Fatalf("status %+v, next pass in %v", st, plan.Again)
+			}
+			sum.count(other.s.Volume, -1)
+			b.s.Room = new(census).sumRoom(&sum, b.settings)
+			if b.settle(); len(st.Replicas) != 3 {
+				t.Errorf("without the other: %+v", st)
+			}
+		})
+	}
+}

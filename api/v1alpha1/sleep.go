@@ -107,3 +107,6 @@ func (v *Volume) UnusedPeriod(now time.Time) (since, until time.Time, ok bool) {
 	}
 	return since, until, until.Sub(since) >= v.Spec.SleepAfter.Duration
 }
+
+// ReasonQueued is the reason of ConditionPlaced while a new volume waits for others to start.
+const ReasonQueued = "Queued"

@@ -104,7 +104,7 @@ func (p *pass) decide() error {
 }
 
 // routineReasons get no event: they occur when a volume starts or sleeps, or its target moves.
-var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated, reasonAsleep, reasonWaking, reasonQueued}
+var routineReasons = []string{v1alpha1.ReasonSearchingPools, reasonWaitsForSource, reasonPodMissing, reasonStarting, reasonMakingKeys, reasonIOWaits, reasonUpdating, reasonWaitsForTurn, reasonUpdated, reasonAsleep, reasonWaking, v1alpha1.ReasonQueued}
 
 // finishPlan turns findings into conditions, a status write and events.
 func (p *pass) finishPlan() {

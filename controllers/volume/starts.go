@@ -14,8 +14,6 @@ import (
 // slow for all its pods, and replicas that get too little CPU time miss their target's deadlines.
 // A volume waits for the nodes that are best for it: a short wait must not decide where data lives.
 
-const reasonQueued = "Queued"
-
 // maxStart keeps volumes that cannot start from blocking the others.
 const maxStart = time.Minute
 
@@ -40,7 +38,7 @@ func (p *pass) queueForStart(sites []Site) bool {
 	}
 	for _, s := range sites {
 		if limit := p.settings.StartsPerNode; limit > 0 && starting[s.Node] >= limit {
-			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, reasonQueued, fmt.Sprintf(
+			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, v1alpha1.ReasonQueued, fmt.Sprintf(
 				"volume %s is placed when other new volumes have started; each node starts %d at a time", p.Volume.Name, limit))
 			p.again(retryLater)
 			return true

@@ -31,7 +31,7 @@ func TestNewVolumesStartInTurns(t *testing.T) {
 			b.s.Now, b.s.Room, b.settings.StartsPerNode = time.Now().Add(c.after), new(census).sumRoom(&sum, b.settings), c.limit
 			b.settle()
 			st := &b.s.Volume.Status
-			queued := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionPlaced).Reason == reasonQueued
+			queued := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionPlaced).Reason == v1alpha1.ReasonQueued
 			if plan, _ := b.pass(); queued != c.waits || queued != (len(st.Replicas) == 0) || queued && plan.Again == 0 {
 				t.Fatalf("status %+v, next pass in %v", st, plan.Again)
 			}

@@ -34,7 +34,7 @@ func (b *retryBudget) allows(v *v1alpha1.Volume) bool {
 	switch whyUnplaced(v) {
 	case ReasonInsufficientResources, ReasonInsufficientCapacity, ReasonNoServiceAddresses:
 		return b.refused.Allow()
-	case reasonQueued:
+	case v1alpha1.ReasonQueued:
 		return b.queued.Allow()
 	}
 	return true

@@ -65,7 +65,8 @@ func isRefusedByNode(v *v1alpha1.Volume) bool {
 	if v.PinnedNode() == "" || len(v.Status.Replicas) > 0 || c == nil || c.Status != metav1.ConditionFalse {
 		return false
 	}
-	waitsForOther := c.Reason == v1alpha1.ReasonSearchingPools || c.Reason == v1alpha1.ReasonPlacementLost || strings.Contains(c.Reason, "Source")
+	waitsForOther := c.Reason == v1alpha1.ReasonSearchingPools || c.Reason == v1alpha1.ReasonPlacementLost || c.Reason == v1alpha1.ReasonQueued ||
+		strings.Contains(c.Reason, "Source")
 	return !waitsForOther && c.ObservedGeneration == v.Generation
 }
 

@@ -23,7 +23,7 @@ const (
 // retryBudget limits the passes of new volumes that have no place yet. The zero value is ready.
 type retryBudget struct {
 	once            sync.Once
-	refused, queued *rate.Limiter // apart, because a refusal can last for ever
+	refused, queued *rate.Limiter // apart, because a refusal can last forever
 }
 
 // allows reports whether a volume has its pass now.

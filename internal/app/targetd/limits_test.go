@@ -40,8 +40,9 @@ type changingCluster struct {
 	forgetfulCluster
 	fenced, confirmed atomic.Bool
 
-	mu      sync.Mutex
-	changed chan struct{}
+	mu       sync.Mutex
+	settings target.Settings // the methods of forgetfulCluster copy its own without the lock
+	changed  chan struct{}
 }
 
 func (c *changingCluster) Admit(context.Context, string) error {
@@ -93,7 +94,7 @@ type limited struct {
 func startLimited(t *testing.T, protocol frontend.Protocol) *limited {
 	o := newTarget(t, protocol)
 	o.Settings.Limits = standstill
-	c := &changingCluster{forgetfulCluster: forgetfulCluster{settings: o.Settings, content: make(chan target.Snapshotter, 1)}, changed: make(chan struct{})}
+	c := &changingCluster{forgetfulCluster: forgetfulCluster{content: make(chan target.Snapshotter, 1)}, settings: o.Settings, changed: make(chan struct{})}
 	o.Cluster, o.Refused = c, errFencedHost
 	listener := listenLocal(t)
 	o.Listen = listener.Addr().String()

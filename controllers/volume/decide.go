@@ -222,7 +222,7 @@ func (p *pass) reconcileObjects() error {
 	p.reportRefusedService()
 	p.reportReachable()
 	keyed := p.reconcilePeerKey()
-	if p.want.Target.Address == "" || slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.Address == "" }) {
+	if p.want.Target.Address == "" || slices.ContainsFunc(p.inUse(), func(r v1alpha1.VolumeReplica) bool { return r.Address == "" }) {
 		return nil
 	}
 	if !equalStatus(p.want, &p.Volume.Status) {

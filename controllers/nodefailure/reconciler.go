@@ -11,14 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 )
 
 // retryConflict is how soon a decision on an old state is taken again.
@@ -42,9 +41,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("nodefailure").
 		For(&corev1.Node{}).
-		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Volume{}, indexUser, listUsers) // before the first pass
-		})).
+		WatchesRawSource(index.FieldSource(mgr.GetFieldIndexer(), &v1alpha1.Volume{}, indexUser, listUsers)).
 		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(nodesOfVolume)).
 		Watches(&storagev1.VolumeAttachment{}, handler.EnqueueRequestsFromMapFunc(nodeOfAttachment)).
 		Complete(r)

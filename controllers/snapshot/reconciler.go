@@ -9,14 +9,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/controllers/internal/uninstall"
 )
 
@@ -31,9 +30,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("snapshot").
 		For(&v1alpha1.Snapshot{}).
-		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Volume{}, indexSource, listSource) // before the first pass
-		})).
+		WatchesRawSource(index.FieldSource(mgr.GetFieldIndexer(), &v1alpha1.Volume{}, indexSource, listSource)).
 		Watches(&v1alpha1.Volume{}, handler.EnqueueRequestsFromMapFunc(r.listSnapshotsOf)).
 		Complete(r)
 }

@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
@@ -56,7 +57,7 @@ type Reconciler struct {
 
 // SetupWithManager registers the reconciler and what wakes it.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	indexes := newIndexSource(mgr.GetFieldIndexer())
+	indexes := index.Source(mgr.GetFieldIndexer(), addIndexes)
 	if err := (guardReconciler{r.Client, r.API, r.Settings}).register(mgr, indexes); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -20,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/causes"
@@ -47,17 +45,6 @@ const (
 func concernNode(name string) string   { return "node/" + name }
 func concernPool(name string) string   { return "pool/" + name }
 func concernSource(name string) string { return "source/" + name }
-
-// newIndexSource adds the indexes before the first pass of each controller that watches it. So an
-// operator that does not lead has no cache.
-func newIndexSource(to client.FieldIndexer) source.Source {
-	var once sync.Once
-	var err error
-	return source.Func(func(ctx context.Context, _ queue) error {
-		once.Do(func() { err = addIndexes(ctx, to) })
-		return err
-	})
-}
 
 func addIndexes(ctx context.Context, to client.FieldIndexer) error {
 	byLabel := func(o client.Object) []string { return []string{o.GetLabels()[v1alpha1.LabelVolume]} }

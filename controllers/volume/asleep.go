@@ -105,7 +105,7 @@ func (p *pass) reportSleepingHealth() {
 
 // canWake reports whether a target could serve from the replicas that can start.
 func (p *pass) canWake() bool {
-	return members.CanServeFrom(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, func(node string) bool {
+	return members.CanServeFrom(p.wantedVolume(), func(node string) bool {
 		return slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.Node == node && r.State == v1alpha1.ReplicaInSync })
 	})
 }
@@ -123,7 +123,7 @@ func (p *pass) allowDrains() {
 
 // wakesWithout reports whether a target could serve from the sound replicas on other nodes than these.
 func (p *pass) wakesWithout(nodes []string) bool {
-	return !p.sleptInBackup() && members.CanServeFrom(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, func(node string) bool {
+	return !p.sleptInBackup() && members.CanServeFrom(p.wantedVolume(), func(node string) bool {
 		return !slices.Contains(nodes, node) && slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool {
 			return r.Node == node && r.Leaving == "" && members.Votes(p.want, r) && p.lost(r) == "" && p.whyAway(r).Reason == ""
 		})
@@ -150,7 +150,7 @@ func (p *pass) findLoss() need {
 	if p.sleptInBackup() {
 		return needInTurn(v1alpha1.TaskRepair, "Restored", "its status is from a backup, so a target must check the replicas")
 	}
-	mayShrink := members.Floor(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}) <= len(p.want.Voters)/2
+	mayShrink := members.Floor(p.wantedVolume()) <= len(p.want.Voters)/2
 	for _, r := range p.inUse() {
 		if r.Reason == reasonExtentMissing || r.State == v1alpha1.ReplicaOffline && mayShrink {
 			return needInTurn(v1alpha1.TaskRepair, "ReplicaOffline", "replica %s on %s is offline: %s", r.ID, r.Node, r.Message)

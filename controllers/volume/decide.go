@@ -62,6 +62,11 @@ type pass struct {
 	plan     Plan
 }
 
+// wantedVolume returns a shallow copy of the Volume with the status that the pass has decided so far.
+func (p *pass) wantedVolume() *v1alpha1.Volume {
+	return &v1alpha1.Volume{ObjectMeta: p.Volume.ObjectMeta, Spec: p.Volume.Spec, Status: *p.want}
+}
+
 // Decide is the whole of the operator's policy for a Volume. Pure.
 func Decide(s *State, settings resources.Settings) (Plan, error) {
 	p := &pass{State: s, settings: settings, want: s.Volume.Status.DeepCopy(), found: conditions.New()}

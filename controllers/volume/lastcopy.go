@@ -21,7 +21,7 @@ func (p *pass) keepsExtent(r v1alpha1.VolumeReplica) bool {
 	if named(p.Volume, v1alpha1.AnnotationDiscard, r.ID) || p.poolOf(r).GivenUp(r.Disk) || p.node(r.Node) == nil {
 		return false
 	}
-	if members.MayHaveLastCopy(&v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}, r) {
+	if members.MayHaveLastCopy(p.wantedVolume(), r) {
 		return true
 	}
 	intact := meta.FindStatusCondition(p.want.Conditions, v1alpha1.ConditionIntact)

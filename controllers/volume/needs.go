@@ -209,7 +209,7 @@ func (p *pass) findFault() need {
 // findFragileQuorum keeps a volume awake that continues without a node only if its target runs at
 // the time. A new target would have to wait for that node.
 func (p *pass) findFragileQuorum() need {
-	v := &v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}
+	v := p.wantedVolume()
 	for _, r := range p.inUse() {
 		if members.WritesWithout(v, r.ID) && !members.CanServeFrom(v, func(node string) bool { return node != r.Node }) {
 			return needNow("Consistency", "at level %s it could not wake while node %s is down", members.Quorum(v).Level, r.Node)

@@ -21,7 +21,7 @@ const patienceIO = 30 * time.Second
 // enough, and otherwise after patienceIO. Kubernetes lets tolerations be added to a pod;
 // the next pod does not have them.
 func (p *pass) readmitReplicas() {
-	v := &v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}
+	v := p.wantedVolume()
 	if members.Writes(v) {
 		return
 	}

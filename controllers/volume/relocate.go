@@ -56,7 +56,7 @@ func (p *pass) advanceMove() error {
 
 func (p *pass) beginMove() error {
 	m := p.want.Move
-	v := &v1alpha1.Volume{ObjectMeta: p.Volume.ObjectMeta, Spec: p.Volume.Spec, Status: *p.want}
+	v := p.wantedVolume()
 	if why := moves.WhyUnsteady(v); why != "" {
 		if p.passed(m.Requested.Time, movePatience) {
 			p.failMove(why)
@@ -146,7 +146,7 @@ func (p *pass) whyMoveFails() string {
 // blocksWrites reports whether writes would go on without an offline voter, if the volume did not
 // have this replica. The default of minVoters counts it, although it has no vote.
 func (p *pass) blocksWrites(id string) bool {
-	with := &v1alpha1.Volume{Spec: p.Volume.Spec, Status: *p.want}
+	with := p.wantedVolume()
 	without := *with
 	without.Status.Replicas = slices.DeleteFunc(slices.Clone(p.want.Replicas), func(r v1alpha1.VolumeReplica) bool { return r.ID == id })
 	return p.want.Awake() && slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool {

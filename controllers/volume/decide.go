@@ -227,7 +227,7 @@ func (p *pass) reconcileObjects() error {
 	p.reportRefusedService()
 	p.reportReachable()
 	keyed := p.reconcilePeerKey()
-	if p.want.Target.Address == "" || slices.ContainsFunc(p.inUse(), func(r v1alpha1.VolumeReplica) bool { return r.Address == "" }) {
+	if p.want.Target.Address == "" || slices.ContainsFunc(p.want.Replicas, p.votesWithoutAddress) {
 		return nil
 	}
 	if !equalStatus(p.want, &p.Volume.Status) {
@@ -243,6 +243,12 @@ func (p *pass) reconcileObjects() error {
 	p.resizePods()
 	p.reportPodStatus()
 	return nil
+}
+
+// votesWithoutAddress reports whether the pods must wait for a replica's Service. The volume
+// serves without the other replicas, whose Services may never exist.
+func (p *pass) votesWithoutAddress(r v1alpha1.VolumeReplica) bool {
+	return r.Address == "" && members.Votes(p.want, r)
 }
 
 func (p *pass) reconcileBudget() {

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -180,13 +181,20 @@ func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) e
 	return r.setFinalizer(ctx, v, *plan.Finalize)
 }
 
+// applyObjects continues after a refused Service: that can last, and the rest does not depend on it.
 func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan Plan) error {
 	r.serviceRefusals.Delete(v.Name)
+	var refused error
 	for _, o := range plan.Create {
-		if err := r.create(ctx, o, plan); err != nil && !apierrors.IsAlreadyExists(err) {
-			if isService(o) && (apierrors.IsForbidden(err) || apierrors.IsInternalError(err)) { // a quota, a full range
-				r.serviceRefusals.Store(v.Name, err.Error())
-			}
+		if refused != nil && isService(o) {
+			continue
+		}
+		switch err := r.create(ctx, o, plan); {
+		case err == nil, apierrors.IsAlreadyExists(err):
+		case isService(o) && (apierrors.IsForbidden(err) || apierrors.IsInternalError(err)): // a quota, a full range
+			r.serviceRefusals.Store(v.Name, err.Error())
+			refused = fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
+		default:
 			return fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
 		}
 	}
@@ -198,7 +206,7 @@ func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan 
 	if err := r.deleteAll(ctx, plan.Delete, metav1.DeletePropagationBackground); err != nil {
 		return err
 	}
-	return r.deleteAll(ctx, plan.stop, metav1.DeletePropagationForeground)
+	return errors.Join(r.deleteAll(ctx, plan.stop, metav1.DeletePropagationForeground), refused)
 }
 
 func (r *Reconciler) deleteAll(ctx context.Context, objects []client.Object, policy metav1.DeletionPropagation) error {

@@ -136,7 +136,7 @@ func (c *census) sumRoom(t *tally, settings resources.Settings) Room {
 		v1alpha1.RoleTarget:  requestsOf(settings.TargetLimits),
 	}
 	guard := placement.RequestsOf(&corev1.Pod{Spec: settings.Guard(&corev1.Node{}).Spec.Template.Spec})
-	room := Room{Space: maps.Clone(t.space), Loads: map[string]placement.Requests{}, starting: maps.Clone(t.starting)}
+	room := Room{Space: maps.Clone(t.space), Loads: map[string]placement.Requests{}}
 	for node, reading := range c.nodes {
 		load := reading.requests
 		for id := range t.pods[node] {

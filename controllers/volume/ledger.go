@@ -151,11 +151,12 @@ func (l *ledger) expectAll(ctx context.Context, api client.Reader) error {
 	return nil
 }
 
-// readTurns tells a pass which other volumes have their turn to be updated, or to be awake.
+// readTurns tells a pass which other volumes have their turn to be updated, to be awake or to start.
 func (l *ledger) readTurns(s *State) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.Updating, s.neighbors.tasks = int(l.sum.turns), slices.Collect(maps.Values(l.sum.tasks))
+	s.neighbors.starting = slices.Collect(maps.Values(l.sum.starting))
 	if own := l.volumes[s.Volume.UID]; own != nil && holdsTurn(own) {
 		s.Updating--
 	}

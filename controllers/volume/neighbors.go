@@ -9,12 +9,13 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
-// neighbors are the other objects that decide whether a volume sleeps. They belong to the cache,
-// and must not be changed.
+// neighbors are the other objects that decide whether a volume sleeps or starts. They belong to
+// the cache, and must not be changed.
 type neighbors struct {
 	snapshots   []v1alpha1.Snapshot // of the volume
 	awakeCopies []string            // Volumes that read from these now
 	tasks       []*v1alpha1.Volume  // that are awake for a task
+	starting    []*v1alpha1.Volume  // that are new, and have not served yet
 }
 
 func (g gatherer) readNeighbors(ctx context.Context, s *State) error {

@@ -47,8 +47,6 @@ type Room struct {
 	Loads map[string]placement.Requests
 	// Addresses is how many Service addresses are free; nil when the cluster does not say.
 	Addresses *int64
-
-	starting map[string]*v1alpha1.Volume // see starts.go; read only
 }
 
 // Location is one node's part of a pool, or one disk of it.

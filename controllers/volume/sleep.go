@@ -199,14 +199,9 @@ func (p *pass) takeWakeTurn(n need) bool {
 	if n.task == v1alpha1.TaskRepair {
 		limit, recheck = repairsPerNode, recheckRepairTurn
 	}
-	busy := map[string]int{}
-	for _, other := range p.neighbors.tasks {
-		if other.Name != p.Volume.Name && p.Now.Sub(other.Status.Sleep.Since.Time) < maxTurn {
-			for _, r := range other.Status.Replicas {
-				busy[r.Node]++
-			}
-		}
-	}
+	busy := countByNode(p.neighbors.tasks, func(other *v1alpha1.Volume) bool {
+		return other.Name != p.Volume.Name && p.Now.Sub(other.Status.Sleep.Since.Time) < maxTurn
+	})
 	if slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return busy[r.Node] >= limit }) {
 		p.again(recheck)
 		return false

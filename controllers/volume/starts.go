@@ -26,16 +26,30 @@ func startedAt(v *v1alpha1.Volume) (at time.Time, starts bool) {
 	return c.LastTransitionTime.Time, true
 }
 
-// queueForStart reports whether a new volume must wait before it is placed on these sites.
-func (p *pass) queueForStart(sites []Site) bool {
-	starting := map[string]int{}
-	for _, other := range p.Room.starting {
-		if at, _ := startedAt(other); p.Now.Sub(at) < maxStart {
-			for _, r := range other.Status.Replicas {
-				starting[r.Node]++
+// countStarts counts the replicas on each node that have their turn to start.
+func countStarts(starting []*v1alpha1.Volume, now time.Time) map[string]int {
+	return countByNode(starting, func(v *v1alpha1.Volume) bool {
+		at, _ := startedAt(v)
+		return now.Sub(at) < maxStart
+	})
+}
+
+// countByNode counts the replicas on each node, of the volumes that match.
+func countByNode(volumes []*v1alpha1.Volume, matches func(*v1alpha1.Volume) bool) map[string]int {
+	counts := map[string]int{}
+	for _, v := range volumes {
+		if matches(v) {
+			for _, r := range v.Status.Replicas {
+				counts[r.Node]++
 			}
 		}
 	}
+	return counts
+}
+
+// queueForStart reports whether a new volume must wait before it is placed on these sites.
+func (p *pass) queueForStart(sites []Site) bool {
+	starting := countStarts(p.neighbors.starting, p.Now)
 	for _, s := range sites {
 		if limit := p.settings.StartsPerNode; limit > 0 && starting[s.Node] >= limit {
 			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, v1alpha1.ReasonQueued, fmt.Sprintf(

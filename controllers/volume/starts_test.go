@@ -26,17 +26,18 @@ func TestNewVolumesStartInTurns(t *testing.T) {
 			other, b := newBench(t), newBench(t)
 			other.settle()
 			c.change(other)
-			var sum tally
-			sum.count(other.s.Volume, 1)
-			b.s.Now, b.s.Room, b.settings.StartsPerNode = time.Now().Add(c.after), new(census).sumRoom(&sum, b.settings), c.limit
+			var l ledger
+			l.record(other.s.Volume)
+			l.readTurns(b.s)
+			b.s.Now, b.settings.StartsPerNode = time.Now().Add(c.after), c.limit
 			b.settle()
 			st := &b.s.Volume.Status
 			queued := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionPlaced).Reason == v1alpha1.ReasonQueued
 			if plan, _ := b.pass(); queued != c.waits || queued != (len(st.Replicas) == 0) || queued && plan.Again == 0 {
 				t.Fatalf("status %+v, next pass in %v", st, plan.Again)
 			}
-			sum.count(other.s.Volume, -1)
-			b.s.Room = new(census).sumRoom(&sum, b.settings)
+			l.remove(other.s.Volume.UID)
+			l.readTurns(b.s)
 			if b.settle(); len(st.Replicas) != 3 {
 				t.Errorf("without the other: %+v", st)
 			}

@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -210,6 +211,7 @@ func (p *pass) chooseSites(d Demand) ([]Site, error) {
 // addFirstReplicas records the first replicas, which vote from the start. A later one votes once
 // the target has brought it in sync.
 func (p *pass) addFirstReplicas(places []Site) error {
+	meta.RemoveStatusCondition(&p.want.Conditions, v1alpha1.ConditionPlaced) // startedAt needs a new time, also if it stays False
 	for _, s := range places {
 		p.want.Voters = append(p.want.Voters, p.place1(s))
 	}

@@ -20,7 +20,7 @@ const maxStart = time.Minute
 // startedAt returns when a volume was placed, if its target has not served yet.
 func startedAt(v *v1alpha1.Volume) (at time.Time, starts bool) {
 	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced)
-	if c == nil || c.Status != metav1.ConditionTrue || v.Status.State != v1alpha1.VolumePending || v.DeletionTimestamp != nil {
+	if c == nil || len(v.Status.Replicas) == 0 || v.Status.State != v1alpha1.VolumePending || v.DeletionTimestamp != nil {
 		return at, false
 	}
 	return c.LastTransitionTime.Time, true

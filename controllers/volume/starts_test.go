@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -43,4 +44,18 @@ func TestNewVolumesStartInTurns(t *testing.T) {
 			}
 		})
 	}
+}
+
+// While a node is cordoned, new volumes start without their last replica, and Placed stays False.
+func TestIncompleteVolumeTakesATurn(t *testing.T) {
+	other, b := newBench(t), newBench(t)
+	other.s.Nodes[2].Spec.Unschedulable, b.s.Nodes[2].Spec.Unschedulable = true, true
+	other.s.Volume.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionPlaced, Status: metav1.ConditionFalse,
+		Reason: v1alpha1.ReasonQueued, LastTransitionTime: metav1.NewTime(time.Now().Add(-time.Hour))}}
+	other.wantPlaced(2, ReasonMoreReplicasThanNodes, "")
+	var l ledger
+	l.record(other.s.Volume)
+	l.readTurns(b.s)
+	b.s.Now, b.settings.StartsPerNode = time.Now(), 1
+	b.wantPlaced(0, v1alpha1.ReasonQueued, "")
 }

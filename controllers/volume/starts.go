@@ -30,7 +30,7 @@ func startedAt(v *v1alpha1.Volume) (at time.Time, starts bool) {
 func countStarts(starting []*v1alpha1.Volume, now time.Time) map[string]int {
 	return countByNode(starting, func(v *v1alpha1.Volume) bool {
 		at, _ := startedAt(v)
-		return now.Sub(at) < maxStart
+		return now.Sub(at).Abs() < maxStart // the clock may have been set back
 	})
 }
 

@@ -22,6 +22,7 @@ func TestNewVolumesStartInTurns(t *testing.T) {
 		"no limit":               {0, func(*bench) {}, 0, false},
 		"the other serves":       {1, (*bench).serve, 0, false},
 		"the other cannot start": {1, func(*bench) {}, maxStart + time.Second, false},
+		"the clock is set back":  {1, func(*bench) {}, -time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other, b := newBench(t), newBench(t)

@@ -13,6 +13,7 @@ import (
 // decideAndRecord returns the plan for a volume, whose status it has written.
 func (r *Reconciler) decideAndRecord(ctx context.Context, s *State) (Plan, error) {
 	if !s.needsPlacement() {
+		r.ledger.dequeue(s.Volume.Name)
 		r.ledger.readTurns(s)
 		plan, err := Decide(s, r.Settings)
 		if err != nil {
@@ -34,6 +35,7 @@ func (r *Reconciler) allot(ctx context.Context, s *State) (Plan, error) {
 	}
 	r.ledger.readTurns(s)
 	plan, err := r.decideWithRoom(ctx, s)
+	r.ledger.enqueue(s.Volume, plan.queuedOn)
 	if r.applyResizes(ctx, plan.resizes); err != nil || plan.Status == nil {
 		return plan, err
 	}

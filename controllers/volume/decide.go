@@ -48,6 +48,7 @@ type Plan struct {
 
 	stop        []client.Object // deleted in the foreground, after Delete
 	roomOn      []string        // nodes whose room the plan depends on, besides those of new replicas
+	queuedOn    []string        // nodes on which a new volume waits for its turn to start
 	resizes     []resize        // only with roomOn
 	edits       []repair.Edit   // undone after the rest
 	keepAddress *corev1.Service // the one of Create that must not get another address

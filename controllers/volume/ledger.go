@@ -39,6 +39,7 @@ type ledger struct {
 	mu      sync.Mutex
 	volumes map[types.UID]*v1alpha1.Volume // the cache's own: read only
 	sum     tally
+	line    line
 	awaited map[types.UID]string // resource versions; nil when they must be listed
 }
 
@@ -157,6 +158,9 @@ func (l *ledger) readTurns(s *State) {
 	defer l.mu.Unlock()
 	s.Updating, s.neighbors.tasks = int(l.sum.turns), slices.Collect(maps.Values(l.sum.tasks))
 	s.neighbors.starting = slices.Collect(maps.Values(l.sum.starting))
+	if len(s.Volume.Status.Replicas) == 0 {
+		s.neighbors.ahead = l.line.countAhead(newWaiter(s.Volume, nil))
+	}
 	if own := l.volumes[s.Volume.UID]; own != nil && holdsTurn(own) {
 		s.Updating--
 	}

@@ -16,6 +16,7 @@ type neighbors struct {
 	awakeCopies []string            // Volumes that read from these now
 	tasks       []*v1alpha1.Volume  // that are awake for a task
 	starting    []*v1alpha1.Volume  // that are new, and have not served yet
+	ahead       map[string]int      // by node: how many older volumes wait to start there
 }
 
 func (g gatherer) readNeighbors(ctx context.Context, s *State) error {

@@ -112,10 +112,13 @@ func (r *Reconciler) newGatherer() gatherer {
 
 // Reconcile is one pass over one Volume.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if v := new(v1alpha1.Volume); r.Client.Get(ctx, req.NamespacedName, v, client.UnsafeDisableDeepCopy) == nil && !r.retries.allows(v) {
+	if v := new(v1alpha1.Volume); r.Client.Get(ctx, req.NamespacedName, v, client.UnsafeDisableDeepCopy) == nil && !r.mayPass(v) {
 		return ctrl.Result{RequeueAfter: wait.Jitter(retryLater, 1)}, nil
 	}
 	state, err := r.newGatherer().gather(ctx, req.Name)
+	if err != nil {
+		r.ledger.dequeue(req.Name)
+	}
 	if apierrors.IsNotFound(err) {
 		r.serviceRefusals.Delete(req.Name)
 		return ctrl.Result{}, r.releasePods(ctx, req.Name)

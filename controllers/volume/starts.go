@@ -2,6 +2,7 @@ package volume
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -13,6 +14,7 @@ import (
 // New volumes start a few at a time on each node. A kubelet that starts dozens of pods at once is
 // slow for all its pods, and replicas that get too little CPU time miss their target's deadlines.
 // A volume waits for the nodes that are best for it: a short wait must not decide where data lives.
+// Of those that wait for a node, the oldest starts first (line.go).
 
 // maxStart keeps volumes that cannot start from blocking the others.
 const maxStart = time.Minute
@@ -49,14 +51,15 @@ func countByNode(volumes []*v1alpha1.Volume, matches func(*v1alpha1.Volume) bool
 
 // queueForStart reports whether a new volume must wait before it is placed on these sites.
 func (p *pass) queueForStart(sites []Site) bool {
-	starting := countStarts(p.neighbors.starting, p.Now)
-	for _, s := range sites {
-		if limit := p.settings.StartsPerNode; limit > 0 && starting[s.Node] >= limit {
-			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, v1alpha1.ReasonQueued, fmt.Sprintf(
-				"volume %s is placed when other new volumes have started; each node starts %d at a time", p.Volume.Name, limit))
-			p.again(retryLater)
-			return true
-		}
+	starting, limit := countStarts(p.neighbors.starting, p.Now), p.settings.StartsPerNode
+	if limit <= 0 || !slices.ContainsFunc(sites, func(s Site) bool { return starting[s.Node]+p.neighbors.ahead[s.Node] >= limit }) {
+		return false
 	}
-	return false
+	for _, s := range sites {
+		p.plan.queuedOn = append(p.plan.queuedOn, s.Node)
+	}
+	p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, v1alpha1.ReasonQueued, fmt.Sprintf(
+		"volume %s is placed when other new volumes have started; each node starts %d at a time", p.Volume.Name, limit))
+	p.again(retryLater)
+	return true
 }

@@ -26,7 +26,13 @@ type retryBudget struct {
 	refused, queued *rate.Limiter // apart, because a refusal can last forever
 }
 
-// allows reports whether a volume has its pass now.
+// mayPass reports whether a volume has its pass now. One whose turn has come needs no budget:
+// those behind it wait for it.
+func (r *Reconciler) mayPass(v *v1alpha1.Volume) bool {
+	return whyUnplaced(v) == v1alpha1.ReasonQueued && r.ledger.isDue(v.Name, r.Settings.StartsPerNode) || r.retries.allows(v)
+}
+
+// allows reports whether the budget has a pass for a volume, and takes it.
 func (b *retryBudget) allows(v *v1alpha1.Volume) bool {
 	b.once.Do(func() {
 		b.refused, b.queued = rate.NewLimiter(retriesPerSecond, retriesAtOnce), rate.NewLimiter(retriesPerSecond, retriesAtOnce)

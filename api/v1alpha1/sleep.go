@@ -38,6 +38,9 @@ const ReasonNodeTainted = "NodeTainted"
 // of the volume. It then cannot start or wake.
 const ReasonServiceRefused = "ServiceRefused"
 
+// ReasonTargetGone is the reason of ConditionServing when the pod of the target that served is deleted.
+const ReasonTargetGone = "TargetGone"
+
 // VolumeSleep says whether a volume has pods, and why. Written by the operator.
 type VolumeSleep struct {
 	// Awake, FallingAsleep, Asleep or Waking.

@@ -2,19 +2,22 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
-// How long a target waits for the one that it replaces.
+// How long a target waits for the one that it replaces, or that has replaced it.
 const (
 	// maxStandby is until Kubernetes has ended it. That takes minutes when many Deployments change
 	// at once. A target that is gone counts as serving for so long only if the operator is down too.
 	maxStandby   = 5 * time.Minute
-	maxStop      = 5 * time.Second // once it no longer serves
+	maxStop      = 5 * time.Second  // once it no longer serves
+	maxRecovery  = 30 * time.Second // for a successor that does not serve, unless its pod is gone
 	standbyCheck = 20 * time.Millisecond
 )
 
@@ -37,13 +40,48 @@ func (v *Volume) AwaitRelease(ctx context.Context, pod string) {
 	}
 }
 
-// AwaitSuccessor is AwaitRelease for whichever other pod has the epoch.
+// AwaitSuccessor waits until no other pod has the epoch, within the limits above. A superseded
+// target that exited earlier would be restarted, and take the epoch back.
 func (v *Volume) AwaitSuccessor(ctx context.Context) {
-	reading, cancel := context.WithTimeout(ctx, maxStop)
+	ctx, cancel := context.WithTimeout(ctx, maxStandby)
 	defer cancel()
-	if obj, err := v.read(reading); err == nil && obj.Status.Target.Pod != v.o.Pod {
-		v.AwaitRelease(ctx, obj.Status.Target.Pod)
+	if !v.readUntilAnswered(ctx) { // the watch may not have the successor yet
+		return
 	}
+	for served := time.Now(); sleep(ctx, standbyCheck); {
+		holds, serving := v.heldByOther()
+		switch {
+		case !holds:
+			return
+		case serving.Status == metav1.ConditionTrue:
+			served = time.Now()
+		case time.Since(served) > maxRecovery, time.Since(served) > maxStop && serving.Reason == v1alpha1.ReasonTargetGone:
+			v.log.Warn("the target that has taken over does not serve", "reason", serving.Reason)
+			return
+		}
+	}
+}
+
+// readUntilAnswered reports whether the Volume was read before ctx ended.
+func (v *Volume) readUntilAnswered(ctx context.Context) bool {
+	for {
+		reading, cancel := context.WithTimeout(ctx, maxStop)
+		_, err := v.read(reading)
+		cancel()
+		if err == nil || errors.Is(err, ErrGone) || notFound(err) || !sleep(ctx, minBackoff) {
+			return err == nil
+		}
+	}
+}
+
+func (v *Volume) heldByOther() (holds bool, serving metav1.Condition) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	st := &v.latest.Status
+	if c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionServing); c != nil {
+		serving = *c
+	}
+	return !v.gone && st.Holder != "" && st.Target.Pod != "" && st.Target.Pod != v.o.Pod, serving
 }
 
 func (v *Volume) heldBy(pod string) (holds, serves bool) {

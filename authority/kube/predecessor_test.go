@@ -69,3 +69,52 @@ func TestAwaitSuccessor(t *testing.T) {
 		})
 	}
 }
+
+// TestAwaitSuccessorInTrouble: a target that exits too early is restarted and takes the epoch
+// back. One that stays too long may be the only one left.
+func TestAwaitSuccessorInTrouble(t *testing.T) {
+	const event, released = 20 * time.Second, time.Minute
+	serving := func(status metav1.ConditionStatus, reason string) func(*fake) {
+		return func(f *fake) {
+			f.edit(func(v *v1alpha1.Volume) {
+				v.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionServing, Status: status, Reason: reason}}
+			})
+		}
+	}
+	holds := func(pod string) func(*fake) {
+		return func(f *fake) {
+			f.edit(func(v *v1alpha1.Volume) { v.Status.Holder, v.Status.Target.Pod = pod+"/1", pod })
+		}
+	}
+	serves, recovers, nothing := serving(metav1.ConditionTrue, "Serving"), serving(metav1.ConditionFalse, "Recovering"), func(*fake) {}
+	for name, c := range map[string]struct {
+		first, then func(*fake)
+		want        time.Duration
+	}{
+		"the API server is away":    {func(f *fake) { f.setDown(true) }, func(f *fake) { f.setDown(false) }, released},
+		"a third target takes over": {nothing, holds("third"), released},
+		"the recovery is slow":      {recovers, serves, released},
+		"the recovery does not end": {recovers, nothing, 30 * time.Second},
+		"the successor is gone":     {nothing, serving(metav1.ConditionFalse, "TargetGone"), event + maxStop},
+		"the Volume is deleted":     {(*fake).remove, nothing, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFake()
+				holds("new")(f)
+				serves(f)
+				v := open(f, "old", "node1")
+				following(t, v)
+				synctest.Wait()
+				c.first(f)
+				defer time.AfterFunc(event, func() { c.then(f) }).Stop()
+				defer time.AfterFunc(released, func() { f.edit(func(v *v1alpha1.Volume) { v.Status.Holder = "" }) }).Stop()
+				start := time.Now()
+				v.AwaitSuccessor(t.Context())
+				if took := time.Since(start); (took - c.want).Abs() > 2*standbyCheck {
+					t.Errorf("waited %v, want %v", took, c.want)
+				}
+			})
+		})
+	}
+}

@@ -24,7 +24,8 @@ import (
 //	the old pod does not give its epoch    The new one takes over after a limit, as after
 //	back                                   any failure. Epochs keep the data safe.
 //	the old pod's kubelet is slow to end   The old target, once superseded, does not exit
-//	it                                     while the new one serves. So it is not restarted.
+//	it                                     while the new one recovers or serves, for up to
+//	                                       five minutes. So it is not restarted.
 //	the new pod stands by, but then does   The volume keeps its turn, so the release
 //	not serve                              spreads no further.
 

@@ -56,7 +56,7 @@ func (p *pass) detectTargetGone() {
 		return
 	}
 	p.want.State = v1alpha1.VolumeSuspended
-	p.finding(v1alpha1.ConditionServing, metav1.ConditionFalse, "TargetGone", fmt.Sprintf(
+	p.finding(v1alpha1.ConditionServing, metav1.ConditionFalse, v1alpha1.ReasonTargetGone, fmt.Sprintf(
 		"target pod %s on %s is gone; I/O waits for the next one", writer, p.want.Target.Node))
 }
 

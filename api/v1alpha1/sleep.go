@@ -111,5 +111,14 @@ func (v *Volume) UnusedPeriod(now time.Time) (since, until time.Time, ok bool) {
 	return since, until, until.Sub(since) >= v.Spec.SleepAfter.Duration
 }
 
+// Reasons of ConditionPlaced when the operator finds no place for a replica.
+const (
+	ReasonNoPoolMatches         = "NoPoolMatches"
+	ReasonMoreReplicasThanNodes = "MoreReplicasThanNodes"
+	ReasonInsufficientCapacity  = "InsufficientCapacity"
+	ReasonInsufficientResources = "InsufficientResources"
+	ReasonNoServiceAddresses    = "NoServiceAddresses"
+)
+
 // ReasonQueued is the reason of ConditionPlaced while a new volume waits for others to start.
 const ReasonQueued = "Queued"

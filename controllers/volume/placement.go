@@ -17,11 +17,11 @@ import (
 // The reasons of a Placed condition.
 const (
 	ReasonPlaced                = "Placed"
-	ReasonNoPoolMatches         = "NoPoolMatches"
-	ReasonMoreReplicasThanNodes = "MoreReplicasThanNodes"
-	ReasonInsufficientCapacity  = "InsufficientCapacity"
-	ReasonInsufficientResources = "InsufficientResources"
-	ReasonNoServiceAddresses    = "NoServiceAddresses"
+	ReasonNoPoolMatches         = v1alpha1.ReasonNoPoolMatches
+	ReasonMoreReplicasThanNodes = v1alpha1.ReasonMoreReplicasThanNodes
+	ReasonInsufficientCapacity  = v1alpha1.ReasonInsufficientCapacity
+	ReasonInsufficientResources = v1alpha1.ReasonInsufficientResources
+	ReasonNoServiceAddresses    = v1alpha1.ReasonNoServiceAddresses
 	ReasonServiceRefused        = v1alpha1.ReasonServiceRefused
 )
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -59,15 +58,18 @@ func (s *Server) pinToNode(ctx context.Context, topology *csi.TopologyRequiremen
 	return fromAPI(s.opt.Client.Update(ctx, &earlier), "change the node of volume "+w.name)
 }
 
+// placeRefusals are the reasons for which a Volume may be deleted or get another node. With any
+// other reason it waits.
+var placeRefusals = []string{v1alpha1.ReasonNoPoolMatches, v1alpha1.ReasonMoreReplicasThanNodes,
+	v1alpha1.ReasonInsufficientCapacity, v1alpha1.ReasonInsufficientResources, v1alpha1.ReasonNoServiceAddresses}
+
 // isRefusedByNode reports whether a strict volume has never had data, and its present node has no place for it.
 func isRefusedByNode(v *v1alpha1.Volume) bool {
 	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced)
 	if v.PinnedNode() == "" || len(v.Status.Replicas) > 0 || c == nil || c.Status != metav1.ConditionFalse {
 		return false
 	}
-	waitsForOther := c.Reason == v1alpha1.ReasonSearchingPools || c.Reason == v1alpha1.ReasonPlacementLost || c.Reason == v1alpha1.ReasonQueued ||
-		strings.Contains(c.Reason, "Source")
-	return !waitsForOther && c.ObservedGeneration == v.Generation
+	return slices.Contains(placeRefusals, c.Reason) && c.ObservedGeneration == v.Generation
 }
 
 // chooseNode returns the first allowed node with room. It starts after the one that was refused,

@@ -116,7 +116,10 @@ func TestSharedCopyIsNotStrict(t *testing.T) {
 
 // A volume that waits for its turn fits on its node, so its pod must not be scheduled again.
 func TestQueuedVolumeIsNotRefused(t *testing.T) {
-	for reason, want := range map[string]bool{v1alpha1.ReasonQueued: false, "InsufficientCapacity": true} {
+	for reason, want := range map[string]bool{
+		v1alpha1.ReasonQueued: false, "WaitsForSource": false, "OfALaterRelease": false,
+		"InsufficientCapacity": true, "InsufficientResources": true, "MoreReplicasThanNodes": true, "NoPoolMatches": true, "NoServiceAddresses": true,
+	} {
 		v := &v1alpha1.Volume{Spec: v1alpha1.VolumeSpec{Locality: v1alpha1.LocalityStrict, PreferredNode: "a"}}
 		v.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionPlaced, Status: metav1.ConditionFalse, Reason: reason}}
 		if got := isRefusedByNode(v); got != want {

@@ -258,6 +258,11 @@ var cases = []struct {
 			Type: "Placed", Status: "False", Reason: "MoreReplicasThanNodes", Message: "3 replicas, 2 nodes", LastTransitionTime: ago(time.Minute)}}}
 		w.target, w.reps, w.volume.Spec.Attachment = nil, nil, nil
 	}, []string{"The replicas cannot be placed: MoreReplicasThanNodes: 3 replicas, 2 nodes"}},
+	{"queued", func(w *world) {
+		w.volume.Status = v1alpha1.VolumeStatus{State: v1alpha1.VolumePending, Conditions: []metav1.Condition{{
+			Type: "Placed", Status: "False", Reason: v1alpha1.ReasonQueued, Message: "each node starts 6 at a time", LastTransitionTime: ago(time.Minute)}}}
+		w.target, w.reps, w.volume.Spec.Attachment = nil, nil, nil
+	}, []string{"The volume is waiting for its turn to start: each node starts 6 at a time"}},
 	{"second-node", func(w *world) {
 		w.app = consumer("db-1", "n2")
 		w.app.Status.Phase = corev1.PodPending

@@ -144,6 +144,9 @@ func placementFindings(f *Facts) []Finding {
 	if c == nil || f.Volume.AwaitsSearch() {
 		return nil
 	}
+	if c.Reason == v1alpha1.ReasonQueued {
+		return one("wait; older claims start first", "The volume is waiting for its turn to start: %s", c.Message)
+	}
 	if len(f.Volume.Status.Replicas) > 0 {
 		return one("see `kubectl cask pools`; the replica is placed as soon as there is room", "An additional replica cannot be placed: %s: %s", c.Reason, c.Message)
 	}

@@ -111,7 +111,10 @@ groups:
 
   - alert: CaskVolumeUnplaced
     expr: |
-      max by (volume) (cask_volume_condition{condition="Placed"})
+      max by (volume) (
+        cask_volume_condition{condition="Placed"}
+        unless on (volume) (cask_volume_problem{reason="Queued"} unless on (volume) cask_volume_problem{condition="Placed"} offset 1h)
+      )
       * on (volume) group_left (namespace, claim) cask:volume_claim:info
       == 0
     for: 5m

@@ -54,6 +54,22 @@ tests:
         summary: Not every replica of shop/data has a node (volume pvc-1).
         runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunplaced
 
+- name: volumes that wait for their turn to start
+  interval: 1m
+  input_series:
+  - {series: 'cask_volume_info{volume="pvc-1", claim_namespace="shop", persistentvolumeclaim="data"}', values: '1x70'}
+  - {series: 'cask_volume_condition{volume="pvc-1", condition="Placed"}', values: '0x70'}
+  - {series: 'cask_volume_problem{volume="pvc-1", condition="Placed", reason="Queued"}', values: '1x70'}
+  alert_rule_test:
+  - {eval_time: 60m, alertname: CaskVolumeUnplaced, exp_alerts: []}
+  - eval_time: 66m
+    alertname: CaskVolumeUnplaced
+    exp_alerts:
+    - exp_labels: {severity: warning, volume: pvc-1, namespace: shop, claim: shop/data}
+      exp_annotations:
+        summary: Not every replica of shop/data has a node (volume pvc-1).
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunplaced
+
 - name: claims that grow
   interval: 1m
   input_series:

@@ -52,6 +52,7 @@ func TestValues(t *testing.T) {
 			operator: {"--target-cpu=1", "--replica-memory=1Gi", "--replica-memory-limit=2Gi", "--ioc-memory-limit=200Mi", "!--ioc-memory=32Mi"},
 		}},
 		"a pause of updates": {`volumeUpdates: {atOnce: 0}`, map[string][]string{operator: {"--volume-updates-at-once=0"}}},
+		"no limit of starts": {`volumeStarts: {perNode: 0}`, map[string][]string{operator: {"--volume-starts-per-node=0"}}},
 		"a StoragePool":      {`storagePool: {directory: /data/cask}`, map[string][]string{operator: {"--storage-pool-directory=/data/cask"}}},
 		"labels and annotations": {`{commonLabels: {team: storage, tier: a}, podLabels: {tier: b}, podAnnotations: {note: "true"}}`, map[string][]string{
 			operator: {"team: storage", "tier: a", "tier: b", `note: "true"`}, csiController: {"tier: b"}, csiNode: {"tier: b"}, attach: {"tier: b"},

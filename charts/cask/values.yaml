@@ -69,6 +69,10 @@ trimInterval: 24h
 volumeUpdates:
   atOnce: 10
 
+# How many new volumes may start a replica on one node at the same time. 0: no limit.
+volumeStarts:
+  perNode: 6
+
 # Name of the StorageClass that the first installation creates. Empty: none.
 storageClass: cask
 

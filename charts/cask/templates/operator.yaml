@@ -57,6 +57,11 @@ spec:
             - --volume-updates-at-once={{ int .atOnce }}
             {{- end }}
             {{- end }}
+            {{- with .Values.volumeStarts }}
+            {{- if ne (int .perNode) 6 }}
+            - --volume-starts-per-node={{ int .perNode }}
+            {{- end }}
+            {{- end }}
             {{- with .Values.seLinuxType | default (.Capabilities.APIVersions.Has "security.openshift.io/v1" | ternary "spc_t" "") }}
             - --pool-selinux-type={{ . }}
             {{- end }}

@@ -25,11 +25,15 @@ func newWaiter(v *v1alpha1.Volume, nodes []string) waiter {
 	return waiter{v.Name, v.CreationTimestamp.Time, nodes}
 }
 
+func (w waiter) isOlderThan(other waiter) bool {
+	return cmp.Or(w.created.Compare(other.created), cmp.Compare(w.name, other.name)) < 0
+}
+
 // countAhead counts the volumes that wait for each node and are older than w.
 func (q line) countAhead(w waiter) map[string]int {
 	ahead := map[string]int{}
 	for _, other := range q {
-		if cmp.Or(other.created.Compare(w.created), cmp.Compare(other.name, w.name)) < 0 {
+		if other.isOlderThan(w) {
 			for _, node := range other.nodes {
 				ahead[node]++
 			}
@@ -67,6 +71,17 @@ func (l *ledger) isDue(name string, limit int) bool {
 	if !waits {
 		return true
 	}
-	ahead, starting := l.line.countAhead(w), countStarts(slices.Collect(maps.Values(l.sum.starting)), time.Now())
-	return len(ahead) == 0 || !slices.ContainsFunc(w.nodes, func(node string) bool { return starting[node]+ahead[node] >= limit })
+	taken := countStarts(slices.Collect(maps.Values(l.sum.starting)), time.Now())
+	for _, other := range l.line {
+		if !other.isOlderThan(w) {
+			continue
+		}
+		for _, node := range other.nodes {
+			taken[node]++
+		}
+		if slices.ContainsFunc(w.nodes, func(node string) bool { return taken[node] >= limit }) {
+			return false // early, because each volume of a long line asks every second
+		}
+	}
+	return true
 }

@@ -115,6 +115,15 @@ func TestSimulationOfRests(t *testing.T) {
 	}
 }
 
+// TestReplicaLeavesAtTheEnd: in this run a leaving replica stays for its only copy of a block.
+func TestReplicaLeavesAtTheEnd(t *testing.T) {
+	o := options(196851451)
+	o.Rests = true
+	if _, broken := Run(o); broken != nil {
+		t.Fatal(broken)
+	}
+}
+
 // TestReplay: a run depends on its options only. Otherwise a seed could not be repeated.
 func TestReplay(t *testing.T) {
 	for s := uint64(101); s < 113; s++ {

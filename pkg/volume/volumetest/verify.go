@@ -46,8 +46,8 @@ func (w *world) checkVerified() {
 // plant changes a block of one replica without its knowledge. The target must find it.
 func (w *world) plant() {
 	ns := w.inUse()
-	if len(ns) < 2 {
-		return
+	if len(ns) < 2 || slices.ContainsFunc(ns, func(n *node) bool { return w.auth.leaving[n.id] }) {
+		return // a repair can let a leaving replica go, and then has none to compare with
 	}
 	n, at := ns[w.rng.IntN(len(ns))], w.rng.Uint64N(w.size.want/blockSize)*blockSize
 	e := block.Extent{Off: at, Len: blockSize}

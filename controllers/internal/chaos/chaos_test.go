@@ -64,7 +64,8 @@ func (w *world) playRound(kind string) {
 	case "sleep":
 		w.whileAsleep(func() {
 			w.operate(w.deleteObject, w.editObject, w.editVolume)
-			w.operate(w.protectAnyClaim, w.toggleApp, w.restoreCurrentBackup)
+			w.operate(w.protectAnyClaim)
+			w.operate(w.toggleApp, w.restoreCurrentBackup)
 			w.operate(func() {
 				w.replaceNodes(pick(w, corev1.TaintNodeUnschedulable, pick(w, removalTaints...)), slices.Clone(w.nodes))
 			})

@@ -66,6 +66,7 @@ type world struct {
 	sidecars     *sidecars
 	contents     map[types.UID]*snapshotContent // by VolumeSnapshot
 	apps         []*app
+	resting      bool // volumes sleep, so operations must not wait for their pods
 }
 
 // node is a machine with its pool agent.

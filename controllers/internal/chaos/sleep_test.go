@@ -26,7 +26,9 @@ func (w *world) whileAsleep(play func()) {
 		return ""
 	})
 	w.note("all volumes sleep")
+	w.resting = true
 	play()
+	w.resting = false
 	for _, a := range w.apps {
 		a.runs = !a.retained
 	}

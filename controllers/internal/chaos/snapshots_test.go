@@ -98,7 +98,9 @@ func (w *world) awaitNextSecond() {
 
 // anyClaim picks an application that has a claim, nil if there is none.
 func (w *world) anyClaim() *app {
-	w.awaitService()
+	if !w.resting {
+		w.awaitService()
+	}
 	bound := slices.DeleteFunc(slices.Clone(w.apps), func(a *app) bool { return a.retained })
 	if len(bound) == 0 {
 		return nil

@@ -94,7 +94,7 @@ func (p *pass) drains() []drain {
 		if s == letOneGo && !members.AnyCanGo(v) {
 			s = letGo // one of the others may be needed, this one is not
 		}
-		if s == letOneGo && drainedByKarpenter(n) {
+		if s == letOneGo && p.escapesDrain(r.ID, n) {
 			s = letGo // no budget can choose between pods that are not evicted
 		}
 		if s == letGo {
@@ -209,10 +209,17 @@ func isKarpenterTaint(t corev1.Taint) bool {
 	return t.Key == "karpenter.sh/disrupted" || t.Key == "karpenter.sh/disruption" // the second: before 1.0
 }
 
-// drainedByKarpenter reports whether only the guard can hold the drain of a node. Karpenter neither
-// evicts nor waits for a pod that tolerates its taint, as a readmitted replica does.
-func drainedByKarpenter(n *corev1.Node) bool {
-	return slices.ContainsFunc(n.Spec.Taints, isKarpenterTaint)
+// escapesDrain reports whether a drain may end without evicting a replica's pod, so that only the
+// guard can hold it. A pod that tolerates the drain, as a readmitted one does, may have started
+// after the tool listed the node's pods. Karpenter also ignores such a pod whenever it starts.
+func (p *pass) escapesDrain(replica string, n *corev1.Node) bool {
+	pod := p.newest(v1alpha1.RoleReplica, replica)
+	return slices.ContainsFunc(n.Spec.Taints, isKarpenterTaint) || pod != nil && slices.ContainsFunc(pod.Spec.Tolerations, toleratesDrain)
+}
+
+func toleratesDrain(t corev1.Toleration) bool {
+	matches := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable || announcesRemoval(corev1.Taint{Key: t.Key, Value: t.Value})
+	return matches && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
 }
 
 // forGood reports whether a node is about to be deleted.

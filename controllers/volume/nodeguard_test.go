@@ -131,6 +131,35 @@ func TestGuardsUnderKarpenter(t *testing.T) {
 	b.condition(v1alpha1.ConditionDrainable, v1alpha1.ReasonNoRoom)
 }
 
+// TestGuardsOfReadmittedReplicas: a drain does not see pods that start after it began. If the guards
+// left it to the budget, all three nodes could be deleted at once.
+func TestGuardsOfReadmittedReplicas(t *testing.T) {
+	for name, begin := range map[string]func(*bench, string){
+		"kubectl": func(b *bench, node string) { b.cordon(node, time.Hour) },
+		"autoscaler": func(b *bench, node string) {
+			b.node(node).Spec.Taints = []corev1.Taint{{Key: "ToBeDeletedByClusterAutoscaler", Effect: corev1.TaintEffectNoSchedule}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newServing(t, 3)
+			for _, i := range []string{"0", "1", "2"} {
+				begin(b, "node"+i)
+				b.dropPod("rep-r" + i)
+				b.pod("next"+i, "", v1alpha1.RoleReplica, "r"+i)
+			}
+			b.s.Volume.Status.State = v1alpha1.VolumeSuspended
+			b.settle()
+			for i, node := range []string{"node0", "node1", "node2"} {
+				b.s.Pods[1+i].Spec.NodeName = node
+			}
+			b.s.Volume.Status.State = v1alpha1.VolumeHealthy
+			b.wantGuards("node0", "node1", "node2")
+			b.settle()
+			b.wantGuards("node1", "node2")
+		})
+	}
+}
+
 // TestGuardAwaitsTargetUnderKarpenter: at the level one, the next target needs the replica.
 func TestGuardAwaitsTargetUnderKarpenter(t *testing.T) {
 	b := newServing(t, 3)

@@ -65,7 +65,7 @@ func (w *world) playRound(kind string) {
 		w.whileAsleep(func() {
 			w.operate(w.deleteObject, w.editObject, w.editVolume)
 			w.operate(w.protectAnyClaim)
-			w.operate(w.toggleApp, w.restoreCurrentBackup)
+			w.operate(w.toggleApp, w.restoreBeforeDrain)
 			w.operate(func() {
 				w.replaceNodes(pick(w, corev1.TaintNodeUnschedulable, pick(w, removalTaints...)), slices.Clone(w.nodes))
 			})

@@ -180,7 +180,7 @@ func (w *world) continueDrain(d *drain) (ended bool) {
 			return apierrors.IsNotFound(w.api.Get(w.Context(), client.ObjectKeyFromObject(&listed), &pod))
 		}
 		if pod.DeletionTimestamp == nil && w.sidecars.due(pod.Name) && w.evict(&pod) {
-			w.note("%s is evicted from %s", pod.GenerateName, d.node.name)
+			w.note("%s is evicted from %s; it was %s", pod.GenerateName, d.node.name, pod.Status.Phase)
 		}
 		return false
 	})

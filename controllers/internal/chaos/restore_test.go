@@ -47,6 +47,15 @@ func (w *world) restoreObjects(editBackup func(*v1alpha1.Volume)) (*app, *node) 
 
 func (w *world) restoreCurrentBackup() { w.restoreObjects(func(*v1alpha1.Volume) {}) }
 
+// restoreBeforeDrain waits until the nodes have their guards again, which were removed with the Volume.
+func (w *world) restoreBeforeDrain() {
+	var replicas []v1alpha1.VolumeReplica
+	w.restoreObjects(func(v *v1alpha1.Volume) { replicas = v.Status.Replicas })
+	for _, r := range replicas {
+		w.awaitGuard(w.node(r.Node))
+	}
+}
+
 // restoreOldBackup restores a backup that knows of a node which is gone. The node of an extent is
 // drained while the volume waits for a person.
 func (w *world) restoreOldBackup() {

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
 // restoreObjects loses the Volume, the PersistentVolume and the claim of an application while its
@@ -49,9 +51,18 @@ func (w *world) restoreCurrentBackup() { w.restoreObjects(func(*v1alpha1.Volume)
 
 // restoreBeforeDrain waits until the nodes have their guards again, which were removed with the Volume.
 func (w *world) restoreBeforeDrain() {
-	var replicas []v1alpha1.VolumeReplica
-	w.restoreObjects(func(v *v1alpha1.Volume) { replicas = v.Status.Replicas })
-	for _, r := range replicas {
+	a, _ := w.restoreObjects(func(*v1alpha1.Volume) {})
+	if a == nil {
+		return
+	}
+	var v v1alpha1.Volume
+	w.await("the extents are not adopted", func() string {
+		if !w.find("", a.volume, &v) || len(v.Status.Replicas) == 0 {
+			return "the volume says " + complaints(&v)
+		}
+		return ""
+	})
+	for _, r := range v.Status.Replicas {
 		w.awaitGuard(w.node(r.Node))
 	}
 }
@@ -87,8 +98,8 @@ func (w *world) restoreOldBackup() {
 // awaitGuard waits for the drain guard of a node: Kubernetes lets no budget hold a pod that has not started.
 func (w *world) awaitGuard(n *node) {
 	w.await("a node with data has no drain guard", func() string {
-		guards := list(w, &corev1.PodList{}, client.MatchingLabels{v1alpha1.LabelNode: v1alpha1.NodeLabel(n.name)}).Items
-		if !slices.ContainsFunc(guards, func(p corev1.Pod) bool { return podReady(&p) && p.DeletionTimestamp == nil }) {
+		var guard appsv1.Deployment // not its pod, which outlasts it for a moment
+		if w.api.Get(w.Context(), client.ObjectKey{Namespace: v1alpha1.Namespace, Name: resources.GuardName(n.name)}, &guard) != nil || guard.Status.ReadyReplicas == 0 {
 			return "none runs on " + n.name
 		}
 		return ""

@@ -242,6 +242,7 @@ func (p *pass) reconcileObjects() error {
 	if keyed {
 		p.reconcileDeployments()
 		p.readmitReplicas()
+		p.stopReadmittedReplicas()
 	}
 	p.resizePods()
 	p.reportPodStatus()

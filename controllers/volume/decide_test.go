@@ -108,6 +108,8 @@ func (b *bench) pass() (Plan, bool) {
 			delete(b.s.Services, o.GetName())
 		case *policyv1.PodDisruptionBudget:
 			b.s.Budget = nil
+		case *corev1.Pod:
+			b.dropPod(o.GetName())
 		}
 	}
 	for _, o := range plan.stop {

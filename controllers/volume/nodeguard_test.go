@@ -156,6 +156,9 @@ func TestGuardsOfReadmittedReplicas(t *testing.T) {
 			b.wantGuards("node0", "node1", "node2")
 			b.settle()
 			b.wantGuards("node1", "node2")
+			if pod := (&pass{State: b.s}).newest(v1alpha1.RoleReplica, "r0"); pod != nil {
+				t.Error("r0 runs without a guard, so the target may come to depend on it")
+			}
 		})
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/nodes"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/members"
 )
 
@@ -37,6 +39,24 @@ func (p *pass) readmitReplicas() {
 	for _, r := range slices.DeleteFunc(stranded, p.staysDrained) {
 		p.tolerateDrain(r, p.newest(v1alpha1.RoleReplica, r.ID))
 	}
+}
+
+// stopReadmittedReplicas deletes the readmitted pods that the volume can spare, as the drain would if
+// it knew them. While such a replica runs, the target may change its voters so that it is needed.
+func (p *pass) stopReadmittedReplicas() {
+	for _, d := range p.drains() {
+		r := *p.replica(d.Replica)
+		if d.Step == letGo && p.isReadmitted(r) && !p.acceptsPause(r.Node) && !resources.Covers(p.Budget, r.ID) {
+			p.plan.Delete = append(p.plan.Delete, p.newest(v1alpha1.RoleReplica, r.ID))
+		}
+	}
+}
+
+// isReadmitted reports whether a replica's pod is on its node, and tolerates a drain that its next pod would not.
+func (p *pass) isReadmitted(r v1alpha1.VolumeReplica) bool {
+	lasting := nodes.Tolerations(*p.settings.Tolerating(*p.poolOf(r)).VolumeTolerations)
+	return p.scheduled(r) && slices.ContainsFunc(p.newest(v1alpha1.RoleReplica, r.ID).Spec.Tolerations, toleratesDrain) &&
+		!slices.ContainsFunc(lasting, toleratesDrain)
 }
 
 // isStranded reports whether a drain keeps the pod of a voter off its node, without an accepted pause.

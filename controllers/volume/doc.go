@@ -105,7 +105,7 @@ package volume
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=volumeattachments,verbs=get;list;watch
 // +kubebuilder:rbac:groups=apiextensions.k8s.io,resources=customresourcedefinitions,verbs=get,resourceNames=volumes.cask.storage
 // +kubebuilder:rbac:groups="",resources=events,verbs=create;patch
-// +kubebuilder:rbac:groups="",namespace=cask-system,resources=pods,verbs=get;list;watch;update
+// +kubebuilder:rbac:groups="",namespace=cask-system,resources=pods,verbs=get;list;watch;update;delete
 // +kubebuilder:rbac:groups="",namespace=cask-system,resources=pods/resize,verbs=patch
 // +kubebuilder:rbac:groups="",namespace=cask-system,resources=secrets,verbs=get;create;update
 // +kubebuilder:rbac:groups="",namespace=cask-system,resources=services,verbs=get;list;watch;create;update;delete

@@ -7,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
-	"github.com/cask-storage/cask/controllers/internal/nodes"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/members"
 )
@@ -17,6 +17,9 @@ import (
 // patienceIO is how long I/O may be suspended before a replica restarts on a drained node. Moving
 // a target takes less time.
 const patienceIO = 30 * time.Second
+
+// annotationReadmitted marks a pod whose tolerations the operator has added to. It names the replica's node.
+const annotationReadmitted = "cask.storage/readmitted"
 
 // readmitReplicas starts replicas on drained nodes again while the volume cannot serve: its data
 // can only be copied from where it is. That happens at once if the other replicas are not
@@ -54,9 +57,7 @@ func (p *pass) stopReadmittedReplicas() {
 
 // isReadmitted reports whether a replica's pod is on its node, and tolerates a drain that its next pod would not.
 func (p *pass) isReadmitted(r v1alpha1.VolumeReplica) bool {
-	lasting := nodes.Tolerations(*p.settings.Tolerating(*p.poolOf(r)).VolumeTolerations)
-	return p.scheduled(r) && slices.ContainsFunc(p.newest(v1alpha1.RoleReplica, r.ID).Spec.Tolerations, toleratesDrain) &&
-		!slices.ContainsFunc(lasting, toleratesDrain)
+	return p.scheduled(r) && p.newest(v1alpha1.RoleReplica, r.ID).Annotations[annotationReadmitted] != ""
 }
 
 // isStranded reports whether a drain keeps the pod of a voter off its node, without an accepted pause.
@@ -87,6 +88,7 @@ func (p *pass) tolerateDrain(r v1alpha1.VolumeReplica, pod *corev1.Pod) {
 	if len(next.Spec.Tolerations) == len(pod.Spec.Tolerations) {
 		return
 	}
+	metav1.SetMetaDataAnnotation(&next.ObjectMeta, annotationReadmitted, r.Node)
 	p.plan.Update = append(p.plan.Update, next)
 	p.plan.Events = append(p.plan.Events, Event{Reason: "ReplicaReturns", Message: fmt.Sprintf(
 		"I/O waits for replica %s: it starts on %s, although that node is being drained", r.ID, r.Node)})

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,8 +97,9 @@ func (r guardReconciler) canWait(ctx context.Context, node string) bool {
 func (r guardReconciler) listAffectedNodes(ctx context.Context, changed client.Object) (nodes []string) {
 	switch o := changed.(type) {
 	case *corev1.Pod:
-		if o.Labels[v1alpha1.LabelRole] == v1alpha1.RoleReplica && o.Spec.NodeName != "" {
-			nodes = append(nodes, o.Spec.NodeName)
+		node := cmp.Or(o.Spec.NodeName, o.Annotations[annotationReadmitted])
+		if o.Labels[v1alpha1.LabelRole] == v1alpha1.RoleReplica && node != "" {
+			nodes = append(nodes, node)
 		}
 	case *v1alpha1.StoragePool:
 		for _, e := range o.Status.Nodes {

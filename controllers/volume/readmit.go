@@ -55,9 +55,10 @@ func (p *pass) stopReadmittedReplicas() {
 	}
 }
 
-// isReadmitted reports whether a replica's pod is on its node, and tolerates a drain that its next pod would not.
+// isReadmitted reports whether a replica's pod, scheduled or not, tolerates a drain that its next pod would not.
 func (p *pass) isReadmitted(r v1alpha1.VolumeReplica) bool {
-	return p.scheduled(r) && p.newest(v1alpha1.RoleReplica, r.ID).Annotations[annotationReadmitted] != ""
+	pod := p.newest(v1alpha1.RoleReplica, r.ID)
+	return pod != nil && pod.Annotations[annotationReadmitted] != ""
 }
 
 // isStranded reports whether a drain keeps the pod of a voter off its node, without an accepted pause.

@@ -29,3 +29,35 @@ func TestTolerationsOfTemplateAreNoReadmission(t *testing.T) {
 	}
 	b.wantGuards("node0", "node2")
 }
+
+// newReadmitted has the pods next1 and next2 readmitted to cordoned nodes, but not yet scheduled.
+func newReadmitted(t *testing.T) *bench {
+	b := newServing(t, 3)
+	for _, i := range []string{"1", "2"} {
+		b.cordon("node"+i, time.Hour)
+		b.dropPod("rep-r" + i)
+		b.pod("next"+i, "", v1alpha1.RoleReplica, "r"+i)
+	}
+	b.s.Volume.Status.State = v1alpha1.VolumeSuspended
+	b.settle()
+	return b
+}
+
+// TestGuardOfPendingReadmittedReplica: the volume serves before the second pod is scheduled. That
+// pod could start and vote at any time after the guard is gone.
+func TestGuardOfPendingReadmittedReplica(t *testing.T) {
+	b := newReadmitted(t)
+	pending := b.findPod("next2").DeepCopy()
+	b.findPod("next1").Spec.NodeName = "node1"
+	b.s.Volume.Status.State, b.s.Volume.Status.Replicas[2].State = v1alpha1.VolumeDegraded, v1alpha1.ReplicaOffline
+	b.settle()
+	if b.findPod("next2") != nil {
+		t.Fatal("r2 can still start on its node")
+	}
+	b.wantGuards("node0", "node1")
+	b.s.Pods = append(b.s.Pods, *pending)
+	b.wantGuards("node0", "node1", "node2")
+	if got := (guardReconciler{}).listAffectedNodes(t.Context(), pending); !slices.Equal(got, []string{"node2"}) {
+		t.Errorf("the deletion of the pod wakes the guards of %v, want node2", got)
+	}
+}

@@ -64,9 +64,9 @@ func (p *pass) holdsNode(n *corev1.Node) bool {
 // releasesGuard reports whether a replica on a drained node can do without the guard. A spare one
 // leaves the drain to the volume's budget, because a tool may wait for the guard before it evicts
 // other pods. If the drain may not evict the replica's pod, the guard stays until the budget
-// records that this replica goes, and until a readmitted pod is deleted.
+// records that this replica goes, and until a readmitted pod is gone.
 func (p *pass) releasesGuard(d drain, n *corev1.Node) bool {
-	if p.isReadmitted(*p.replica(d.Replica)) {
+	if r := *p.replica(d.Replica); p.isReadmitted(r) || nodeReady(n) && p.hasReadmittedPod(r) {
 		return false
 	}
 	if p.escapesDrain(d.Replica, n) {

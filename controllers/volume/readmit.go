@@ -61,6 +61,13 @@ func (p *pass) isReadmitted(r v1alpha1.VolumeReplica) bool {
 	return pod != nil && pod.Annotations[annotationReadmitted] != ""
 }
 
+// hasReadmittedPod is isReadmitted, but counts terminating pods too: they vote until their kubelet stops them.
+func (p *pass) hasReadmittedPod(r v1alpha1.VolumeReplica) bool {
+	return slices.ContainsFunc(p.Pods, func(pod corev1.Pod) bool {
+		return pod.Labels[v1alpha1.LabelReplica] == r.ID && pod.Annotations[annotationReadmitted] != ""
+	})
+}
+
 // isStranded reports whether a drain keeps the pod of a voter off its node, without an accepted pause.
 func (p *pass) isStranded(r v1alpha1.VolumeReplica) bool {
 	n, pod := p.node(r.Node), p.newest(v1alpha1.RoleReplica, r.ID)

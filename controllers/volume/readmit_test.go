@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -60,4 +61,22 @@ func TestGuardOfPendingReadmittedReplica(t *testing.T) {
 	if got := (guardReconciler{}).listAffectedNodes(t.Context(), pending); !slices.Equal(got, []string{"node2"}) {
 		t.Errorf("the deletion of the pod wakes the guards of %v, want node2", got)
 	}
+}
+
+// TestGuardOfTerminatingReadmittedReplica: a deleted pod votes until its kubelet has stopped it, and
+// the drain does not wait for a pod that it has not listed.
+func TestGuardOfTerminatingReadmittedReplica(t *testing.T) {
+	b := newReadmitted(t)
+	b.findPod("next1").Spec.NodeName, b.findPod("next2").Spec.NodeName = "node1", "node2"
+	terminating := b.findPod("next1").DeepCopy()
+	terminating.DeletionTimestamp = new(metav1.NewTime(b.s.Now))
+	b.s.Volume.Status.State = v1alpha1.VolumeHealthy
+	b.settle()
+	b.wantGuards("node0", "node2")
+	b.s.Pods = append(b.s.Pods, *terminating)
+	b.pod("third1", "", v1alpha1.RoleReplica, "r1")
+	b.settle()
+	b.wantGuards("node0", "node1", "node2")
+	b.node("node1").Status.Conditions[0].Status = corev1.ConditionUnknown // no kubelet will end the pod
+	b.wantGuards("node0", "node2")
 }

@@ -156,10 +156,13 @@ func TestClaimGrows(t *testing.T) {
 	g.finishExpansion(13)
 	g.report(13, 90)
 	g.expect(v1alpha1.ReasonLimitReached, "13Gi")
-	version = g.get("pvc-1").ResourceVersion
+	growable := func() metav1.Condition { // the rest of the status may still follow the new size
+		return *meta.FindStatusCondition(g.get("pvc-1").Status.Conditions, v1alpha1.ConditionGrowable)
+	}
+	before := growable()
 	g.report(13, 91)
-	if !waittest.Throughout(time.Second, func() bool { return g.get("pvc-1").ResourceVersion == version }) {
-		t.Error("the Volume is written although nothing has changed for it")
+	if !waittest.Throughout(time.Second, func() bool { return growable() == before }) {
+		t.Errorf("the condition is written although nothing has changed for it: %+v", growable())
 	}
 
 	annotate := func(value string) {

@@ -26,11 +26,11 @@ const (
 // epoch again. Run must be running, and First must have returned.
 func (v *Volume) AwaitRelease(ctx context.Context, pod string) {
 	for start, served := time.Now(), time.Now(); sleep(ctx, standbyCheck); {
-		holds, serves := v.heldBy(pod)
-		if !holds {
+		holder, serving := v.recordedHolder()
+		if holder != pod {
 			return
 		}
-		if serves {
+		if serving.Status == metav1.ConditionTrue {
 			served = time.Now()
 		}
 		if time.Since(start) > maxStandby || time.Since(served) > maxStop {
@@ -49,9 +49,9 @@ func (v *Volume) AwaitSuccessor(ctx context.Context) {
 		return
 	}
 	for served := time.Now(); sleep(ctx, standbyCheck); {
-		holds, serving := v.heldByOther()
+		holder, serving := v.recordedHolder()
 		switch {
-		case !holds:
+		case holder == "", holder == v.o.Pod:
 			return
 		case serving.Status == metav1.ConditionTrue:
 			served = time.Now()
@@ -74,19 +74,16 @@ func (v *Volume) readUntilAnswered(ctx context.Context) bool {
 	}
 }
 
-func (v *Volume) heldByOther() (holds bool, serving metav1.Condition) {
+// recordedHolder returns the pod of the target that has the epoch, if any, and the condition Serving.
+func (v *Volume) recordedHolder() (pod string, serving metav1.Condition) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	st := &v.latest.Status
+	if v.gone || st.Holder == "" {
+		return "", serving
+	}
 	if c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionServing); c != nil {
 		serving = *c
 	}
-	return !v.gone && st.Holder != "" && st.Target.Pod != "" && st.Target.Pod != v.o.Pod, serving
-}
-
-func (v *Volume) heldBy(pod string) (holds, serves bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	st := &v.latest.Status
-	return !v.gone && st.Holder != "" && st.Target.Pod == pod, meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionServing)
+	return st.Target.Pod, serving
 }

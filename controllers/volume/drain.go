@@ -108,15 +108,13 @@ func (p *pass) drains() []drain {
 // withoutStopped is the volume with the replicas offline that have no pod on their node.
 // The target reports that too, but later.
 func (p *pass) withoutStopped() *v1alpha1.Volume {
-	v := *p.Volume
-	v.Status = *p.want
 	var stopped []string
 	for _, r := range p.want.Replicas {
 		if !p.scheduled(r) {
 			stopped = append(stopped, r.ID)
 		}
 	}
-	return members.Without(&v, stopped...)
+	return members.Without(p.wantedVolume(), stopped...)
 }
 
 // scheduled reports whether a replica has a pod on its node that is not terminating.

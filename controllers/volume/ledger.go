@@ -157,8 +157,8 @@ func (l *ledger) readTurns(s *State) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.Updating, s.neighbors.tasks = int(l.sum.turns), slices.Collect(maps.Values(l.sum.tasks))
-	s.neighbors.starting = slices.Collect(maps.Values(l.sum.starting))
 	if len(s.Volume.Status.Replicas) == 0 {
+		s.neighbors.starting = slices.Collect(maps.Values(l.sum.starting))
 		s.neighbors.ahead = l.line.countAhead(newWaiter(s.Volume, nil))
 	}
 	if own := l.volumes[s.Volume.UID]; own != nil && holdsTurn(own) {

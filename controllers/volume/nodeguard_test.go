@@ -108,14 +108,7 @@ func (b *bench) disrupt(node string) {
 
 // TestGuardsUnderKarpenter: Karpenter does not evict a readmitted pod, so no budget holds it.
 func TestGuardsUnderKarpenter(t *testing.T) {
-	b := newServing(t, 3)
-	for _, i := range []string{"1", "2"} {
-		b.disrupt("node" + i)
-		b.dropPod("rep-r" + i)
-		b.pod("next"+i, "", v1alpha1.RoleReplica, "r"+i)
-	}
-	b.s.Volume.Status.State = v1alpha1.VolumeSuspended
-	b.settle()
+	b := newReadmitted(t, (*bench).disrupt, "1", "2")
 	for i, node := range []string{"node1", "node2"} {
 		pod := &b.s.Pods[2+i]
 		if !slices.ContainsFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool { return t.Key == "karpenter.sh/disrupted" }) {
@@ -135,20 +128,13 @@ func TestGuardsUnderKarpenter(t *testing.T) {
 // left it to the budget, all three nodes could be deleted at once.
 func TestGuardsOfReadmittedReplicas(t *testing.T) {
 	for name, begin := range map[string]func(*bench, string){
-		"kubectl": func(b *bench, node string) { b.cordon(node, time.Hour) },
+		"kubectl": (*bench).cordonForLong,
 		"autoscaler": func(b *bench, node string) {
 			b.node(node).Spec.Taints = []corev1.Taint{{Key: "ToBeDeletedByClusterAutoscaler", Effect: corev1.TaintEffectNoSchedule}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newServing(t, 3)
-			for _, i := range []string{"0", "1", "2"} {
-				begin(b, "node"+i)
-				b.dropPod("rep-r" + i)
-				b.pod("next"+i, "", v1alpha1.RoleReplica, "r"+i)
-			}
-			b.s.Volume.Status.State = v1alpha1.VolumeSuspended
-			b.settle()
+			b := newReadmitted(t, begin, "0", "1", "2")
 			for i, node := range []string{"node0", "node1", "node2"} {
 				b.s.Pods[1+i].Spec.NodeName = node
 			}

@@ -31,11 +31,13 @@ func TestTolerationsOfTemplateAreNoReadmission(t *testing.T) {
 	b.wantGuards("node0", "node2")
 }
 
-// newReadmitted has the pods next1 and next2 readmitted to cordoned nodes, but not yet scheduled.
-func newReadmitted(t *testing.T) *bench {
+func (b *bench) cordonForLong(node string) { b.cordon(node, time.Hour) }
+
+// newReadmitted begins to empty nodes, and has the pods nextN readmitted to them, but not yet scheduled.
+func newReadmitted(t *testing.T, begin func(b *bench, node string), nodes ...string) *bench {
 	b := newServing(t, 3)
-	for _, i := range []string{"1", "2"} {
-		b.cordon("node"+i, time.Hour)
+	for _, i := range nodes {
+		begin(b, "node"+i)
 		b.dropPod("rep-r" + i)
 		b.pod("next"+i, "", v1alpha1.RoleReplica, "r"+i)
 	}
@@ -47,7 +49,7 @@ func newReadmitted(t *testing.T) *bench {
 // TestGuardOfPendingReadmittedReplica: the volume serves before the second pod is scheduled. That
 // pod could start and vote at any time after the guard is gone.
 func TestGuardOfPendingReadmittedReplica(t *testing.T) {
-	b := newReadmitted(t)
+	b := newReadmitted(t, (*bench).cordonForLong, "1", "2")
 	pending := b.findPod("next2").DeepCopy()
 	b.findPod("next1").Spec.NodeName = "node1"
 	b.s.Volume.Status.State, b.s.Volume.Status.Replicas[2].State = v1alpha1.VolumeDegraded, v1alpha1.ReplicaOffline
@@ -66,7 +68,7 @@ func TestGuardOfPendingReadmittedReplica(t *testing.T) {
 // TestGuardOfTerminatingReadmittedReplica: a deleted pod votes until its kubelet has stopped it, and
 // the drain does not wait for a pod that it has not listed.
 func TestGuardOfTerminatingReadmittedReplica(t *testing.T) {
-	b := newReadmitted(t)
+	b := newReadmitted(t, (*bench).cordonForLong, "1", "2")
 	b.findPod("next1").Spec.NodeName, b.findPod("next2").Spec.NodeName = "node1", "node2"
 	terminating := b.findPod("next1").DeepCopy()
 	terminating.DeletionTimestamp = new(metav1.NewTime(b.s.Now))

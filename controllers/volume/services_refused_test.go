@@ -61,3 +61,15 @@ func TestRefusedServiceStopsNothing(t *testing.T) {
 		t.Errorf("the Service of a replica that has left stays: %v", err)
 	}
 }
+
+// A replica that leaves before it has a Service never gets one.
+func TestLeftReplicaNeedsNoAddress(t *testing.T) {
+	b := serveOnFour(t)
+	st := &b.s.Volume.Status
+	st.Replicas = append(st.Replicas, v1alpha1.VolumeReplica{ID: "r3", Node: "node3", Pool: "pool", Leaving: "Surplus"})
+	delete(b.s.Deployments, targetName)
+	b.settle()
+	if _, ok := b.s.Deployments[targetName]; !ok {
+		t.Errorf("no target is started: %+v", st.Replicas)
+	}
+}

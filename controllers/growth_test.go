@@ -156,13 +156,14 @@ func TestClaimGrows(t *testing.T) {
 	g.finishExpansion(13)
 	g.report(13, 90)
 	g.expect(v1alpha1.ReasonLimitReached, "13Gi")
-	growable := func() metav1.Condition { // the rest of the status may still follow the new size
-		return *meta.FindStatusCondition(g.get("pvc-1").Status.Conditions, v1alpha1.ConditionGrowable)
-	}
-	before := growable()
+	waittest.For(t, "the whole status has followed the new size", func() bool {
+		v := g.get("pvc-1")
+		version = v.ResourceVersion
+		return meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionPlaced).ObservedGeneration == v.Generation
+	})
 	g.report(13, 91)
-	if !waittest.Throughout(time.Second, func() bool { return growable() == before }) {
-		t.Errorf("the condition is written although nothing has changed for it: %+v", growable())
+	if !waittest.Throughout(time.Second, func() bool { return g.get("pvc-1").ResourceVersion == version }) {
+		t.Errorf("the Volume is written although nothing has changed for it: %+v", g.get("pvc-1").Status)
 	}
 
 	annotate := func(value string) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/testr"
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -52,8 +53,9 @@ func newWorld(t *testing.T) *world {
 	w := &world{t, cfg, c}
 	w.install()
 	apitest.ForbidDenials(t, cfg)
-	log.SetLogger(testr.NewWithOptions(t, testr.Options{Verbosity: -1}))
+	log.SetLogger(logr.Discard()) // it is set once for the process, so it cannot be that of a test
 	mgr, err := ctrl.NewManager(as(cfg, "cask-operator"), manager.Options{
+		Logger:                  testr.NewWithOptions(t, testr.Options{Verbosity: -1}),
 		Scheme:                  controllers.Scheme(),
 		Cache:                   controllers.Cache(v1alpha1.Namespace),
 		Metrics:                 server.Options{BindAddress: "0"},
@@ -72,7 +74,6 @@ func newWorld(t *testing.T) *world {
 		if err := <-done; err != nil {
 			t.Errorf("manager: %v", err)
 		}
-		log.SetLogger(log.Log.WithSink(log.NullLogSink{}))
 	})
 	return w
 }

@@ -70,9 +70,6 @@ func (d *Device) fetch(ctx context.Context, e block.Extent) error {
 	if err := d.readSource(ctx, p, e.Off); err != nil {
 		return d.failed(err)
 	}
-	if bytes.Count(p, []byte{0}) == len(p) {
-		p = nil
-	}
 	return d.store(e, p)
 }
 
@@ -80,7 +77,7 @@ func (d *Device) fetch(ctx context.Context, e block.Extent) error {
 // stored too: a write that was never acknowledged can be there.
 func (d *Device) store(e block.Extent, p []byte) error {
 	e.Off += d.head
-	if p == nil {
+	if bytes.Count(p, []byte{0}) == len(p) {
 		return d.do(&block.Request{Op: block.OpUnmap, Extent: e})
 	}
 	return d.do(&block.Request{Op: block.OpWrite, Extent: e, Bufs: [][]byte{p}})

@@ -10,8 +10,11 @@ import (
 	"github.com/cask-storage/cask/pkg/block"
 )
 
-// inFlight is the number of pieces that Copy works on at the same time.
-const inFlight = 6
+// The number of pieces that Copy works on at the same time.
+const (
+	inFlight       = 6
+	remoteInFlight = 16
+)
 
 // Copy copies everything that is not copied yet. When it returns nil, the copy is stable and
 // the source is not needed any more. If the source cannot read some chunks, Copy copies all
@@ -39,15 +42,34 @@ func (d *Device) Copy(ctx context.Context) error {
 // copyPieces makes one pass over the source.
 func (d *Device) copyPieces(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(inFlight + 1)
+	pieces, run := inFlight, d.pacePiece
+	if d.cfg.Remote {
+		pieces, run = remoteInFlight, d.copyRemotePiece
+	}
+	g.SetLimit(pieces + 1)
 	g.Go(func() error { // ends with the source's list, or with ctx
 		return d.planPieces(ctx, func(p piece) {
 			if !d.allCopied(p.span) {
-				g.Go(func() error { return d.pacePiece(ctx, p) }) // ends with the piece, or with ctx
+				g.Go(func() error { return run(ctx, p) }) // ends with the piece, or with ctx
 			}
 		})
 	})
 	return g.Wait()
+}
+
+// copyRemotePiece reads p before it waits for its turn and its lock. So neither hosts nor other
+// pieces wait for the source. What a host writes meanwhile stays: copyPiece skips it.
+func (d *Device) copyRemotePiece(ctx context.Context, p piece) error {
+	if !p.hole {
+		e := p.extent(d.cfg.Size)
+		data := make([]byte, e.Len)
+		if err := d.readSource(ctx, data, e.Off); err == nil {
+			p.data = data
+		} else if !errors.Is(err, errUnreadable) { // damage is narrowed down by copyRun
+			return fmt.Errorf("copy from byte %d: %w", e.Off, d.failed(err))
+		}
+	}
+	return d.pacePiece(ctx, p)
 }
 
 // pacePiece copies p when Config.Pace allows it.
@@ -74,7 +96,7 @@ func (d *Device) copyPiece(ctx context.Context, p piece) error {
 		if copied {
 			continue
 		}
-		if err := d.copyRun(ctx, piece{run, p.hole}); err != nil {
+		if err := d.copyRun(ctx, p.within(run)); err != nil {
 			return fmt.Errorf("copy from byte %d: %w", run.from*Chunk, err)
 		}
 	}
@@ -85,8 +107,8 @@ func (d *Device) copyPiece(ctx context.Context, p piece) error {
 func (d *Device) copyRun(ctx context.Context, p piece) error {
 	e := p.extent(d.cfg.Size)
 	var err error
-	if p.hole {
-		err = d.store(e, nil)
+	if p.hole || p.data != nil {
+		err = d.store(e, p.data)
 	} else {
 		err = d.fetch(ctx, e)
 	}

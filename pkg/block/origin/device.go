@@ -23,6 +23,9 @@ type Config struct {
 	Size     uint64 // of the source, bytes
 	ReadOnly bool   // hosts cannot change the content
 	Name     string // of the source, for people who read the head
+	// Remote says that reads of the source take long, as those of an object store do. Copy then
+	// reads larger pieces, more of them at a time, and before it locks anything.
+	Remote bool
 	// Pace runs each piece of Copy, which writes at most that many bytes. It may wait first: the
 	// piece has locked nothing yet. If it is nil, pieces run at once.
 	Pace func(ctx context.Context, bytes uint64, piece func() error) error

@@ -34,7 +34,8 @@
 //
 // A chunk with a block that the source cannot read stays uncopied, and so does the device as a
 // whole. Reads of that block fail, and reads of the chunk's other blocks come from the source. A
-// write to the chunk succeeds only if it replaces all of the damage.
+// write to the chunk succeeds only if it replaces all of the damage. Only ZeroUnreadable makes
+// zeroes of such blocks.
 //
 // # Concurrency
 //

@@ -9,8 +9,9 @@ import (
 
 // The largest pieces, in chunks. Hosts that change a chunk of a piece wait until it is copied.
 const (
-	atOnce      = 4
-	holesAtOnce = 1 << 30 / Chunk
+	atOnce       = 4
+	remoteAtOnce = 16
+	holesAtOnce  = 1 << 30 / Chunk
 )
 
 // SparseSource is a Source that knows where it has data. Copy reads nothing else from it.
@@ -24,7 +25,17 @@ type SparseSource interface {
 // piece is the unit of work of Copy.
 type piece struct {
 	span
-	hole bool // the source has only zeroes there
+	hole bool   // the source has only zeroes there
+	data []byte // its content in the source; nil: not read yet
+}
+
+// within returns the part of p that s covers.
+func (p piece) within(s span) piece {
+	if p.data != nil {
+		p.data = p.data[(s.from-p.from)*Chunk : min((s.to-p.from)*Chunk, uint64(len(p.data)))]
+	}
+	p.span = s
+	return p
 }
 
 // planPieces calls start with pieces that cover the source, in ascending order.
@@ -35,12 +46,9 @@ func (d *Device) planPieces(ctx context.Context, start func(piece)) error {
 			return fmt.Errorf("list the data of the source from byte %d: %w", rest.from*Chunk, err)
 		}
 		for _, p := range parts {
-			step := uint64(atOnce)
-			if p.hole {
-				step = holesAtOnce
-			}
+			step := d.pieceChunks(p)
 			for c := p.from; c < p.to && ctx.Err() == nil; c += step {
-				start(piece{span{c, min(c+step, p.to)}, p.hole})
+				start(piece{span: span{c, min(c+step, p.to)}, hole: p.hole})
 			}
 			rest.from = p.to
 		}
@@ -49,6 +57,17 @@ func (d *Device) planPieces(ctx context.Context, start func(piece)) error {
 		}
 	}
 	return nil
+}
+
+// pieceChunks is the size of the pieces into which a part is cut.
+func (d *Device) pieceChunks(part piece) uint64 {
+	switch {
+	case part.hole:
+		return holesAtOnce
+	case d.cfg.Remote:
+		return max(1, min(remoteAtOnce, uint64(d.cfg.Device.Geometry().MaxTransfer)/Chunk))
+	}
+	return atOnce
 }
 
 // listParts divides the beginning of rest, at least one chunk, into data and holes.
@@ -76,7 +95,7 @@ func splitByData(s span, data block.Set) (parts []piece) {
 	for _, e := range data.Within(block.Extent{Off: s.from * Chunk, Len: (s.to - s.from) * Chunk}) {
 		from, to := e.Off/Chunk, chunksOf(e.End())
 		if from > at {
-			parts = append(parts, piece{span{at, from}, true})
+			parts = append(parts, piece{span: span{at, from}, hole: true})
 		}
 		if from > at || len(parts) == 0 {
 			parts = append(parts, piece{span: span{from, to}})
@@ -84,7 +103,7 @@ func splitByData(s span, data block.Set) (parts []piece) {
 		parts[len(parts)-1].to, at = to, to
 	}
 	if at < s.to {
-		parts = append(parts, piece{span{at, s.to}, true})
+		parts = append(parts, piece{span: span{at, s.to}, hole: true})
 	}
 	return parts
 }

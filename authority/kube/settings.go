@@ -77,6 +77,10 @@ func sourceOf(obj *v1alpha1.Volume) target.Source {
 	src := obj.Status.Source
 	s := target.Source{Volume: src.Volume, Address: src.Address, ReadOnly: obj.Spec.ReadOnly,
 		Seq: history.Seq(src.Seq), Size: uint64(obj.Spec.Source.Size.Value())} //nolint:gosec // neither is negative
+	if obj.Spec.Source.FromBackup() {
+		s.Backup = obj.Spec.Source.Snapshot
+	}
+	s.AcceptLoss, _ = obj.AcceptedLoss() // the operator reports a bad value
 	switch {
 	case src.Urgent:
 	case obj.Linked():

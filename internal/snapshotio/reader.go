@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -25,11 +26,20 @@ const (
 	sayNext       = time.Minute // why nothing can be read
 )
 
+// The same for a Server that reads from an object store.
+const (
+	remoteAtOnce  = 48              // so that hosts have connections besides those of the copy
+	remotePatient = 5 * time.Minute // a slow link must not make every read fail
+)
+
 // Reader reads one snapshot of another volume. It is an origin.SparseSource.
 type Reader struct {
-	keys  peer.Keys
-	log   *slog.Logger
-	slots chan struct{}
+	keys    peer.Keys
+	log     *slog.Logger
+	slots   chan struct{}
+	remote  bool
+	patient time.Duration
+	stalls  stalls
 
 	mu   sync.Mutex
 	at   Location
@@ -44,6 +54,8 @@ type Options struct {
 	Seq     history.Seq
 	Keys    peer.Keys // of the copy
 	Log     *slog.Logger
+	// Remote says that the Server is a mover, which reads from an object store.
+	Remote bool
 }
 
 // Location names a snapshot and its Server.
@@ -55,7 +67,11 @@ type Location struct {
 
 // NewReader makes a Reader. Nothing is connected before the first read.
 func NewReader(o Options) *Reader {
-	return &Reader{keys: o.Keys, log: o.Log, at: Location{o.Address, o.Volume, o.Seq}, slots: make(chan struct{}, atOnce)}
+	r := &Reader{keys: o.Keys, log: o.Log, at: Location{o.Address, o.Volume, o.Seq}, slots: make(chan struct{}, atOnce), patient: patient}
+	if o.Remote {
+		r.remote, r.slots, r.patient = true, make(chan struct{}, remoteAtOnce), remotePatient
+	}
+	return r
 }
 
 // ReadAt fills p from byte off. While the other volume is away it tries again, until ctx ends.
@@ -67,7 +83,8 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, off uint64) error {
 
 // Allocated implements origin.SparseSource. It retries like ReadAt. If the other volume has no
 // list that can be trusted, everything counts as allocated: that is so with a target of v0.2.0,
-// when its replicas fail to make the list, and when they take too long.
+// when its replicas fail to make the list, and when they take too long. A mover whose store is
+// away is asked again.
 func (r *Reader) Allocated(ctx context.Context, from uint64) (data block.Set, next uint64, err error) {
 	page := volume.FullPage(from)
 	err = r.retry(ctx, func() error {
@@ -84,7 +101,7 @@ func (r *Reader) Allocated(ctx context.Context, from uint64) (data block.Set, ne
 			return ctx.Err()
 		case err != nil:
 			return err
-		case m.Code == replication.ErrNoSnapshot:
+		case m.Code == replication.ErrNoSnapshot, r.remote && m.Code == replication.ErrIO:
 			return r.refused(m)
 		case m.Type == replication.Extents && m.Flags&replication.FlagAllocated != 0:
 			page = volume.Page{Extents: m.Extents, Next: m.Extent.Off}
@@ -95,13 +112,21 @@ func (r *Reader) Allocated(ctx context.Context, from uint64) (data block.Set, ne
 }
 
 // Probe tries once to read the snapshot. It uses a new connection, which tests address and key.
-// A damaged block is no error here.
+// A damaged block is no error here. A mover is asked only whether it has opened the backup: a read
+// could take long, and Stalled knows about reads.
 func (r *Reader) Probe(ctx context.Context) error {
 	c, err := r.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if r.remote {
+		m, err := exchange(ctx, c, replication.Message{Type: replication.Changed, Flags: replication.FlagAllocated, Seq: r.Location().Seq, Extent: block.Extent{Off: math.MaxInt64}})
+		if err == nil && m.Type != replication.Extents {
+			err = r.refused(m)
+		}
+		return err
+	}
 	p := make([]byte, 512)
 	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Base: r.Location().Seq, Extent: block.Extent{Len: uint64(len(p))}})
 	if err != nil || m.Code == replication.ErrMedium {
@@ -134,11 +159,14 @@ func (r *Reader) Location() Location {
 
 // retry calls try until it succeeds, its error is final, or ctx ends.
 func (r *Reader) retry(ctx context.Context, try func() error) error {
+	call := &stall{since: time.Now()}
+	defer r.stalls.forget(call)
 	for {
 		err := try()
 		if err == nil || errors.Is(err, volume.ErrNoSnapshot) || errors.Is(err, block.ErrMedium) {
 			return err
 		}
+		r.stalls.note(call, err)
 		r.complain(err)
 		select {
 		case <-ctx.Done():
@@ -227,7 +255,7 @@ var errRefused = errors.New("snapshot not read")
 
 // ask sends a request, and keeps the connection when it is answered.
 func (r *Reader) ask(ctx context.Context, c *peer.Conn, p []byte, off uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, patient)
+	ctx, cancel := context.WithTimeout(ctx, r.patient)
 	defer cancel()
 	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Flags: readFlags(ctx), Base: r.Location().Seq,
 		Extent: block.Extent{Off: off, Len: uint64(len(p))}})
@@ -261,6 +289,9 @@ func (r *Reader) refused(m replication.Message) error {
 		return fmt.Errorf("%w: operation %d of volume %s: %w", errRefused, at.Seq, at.Volume, volume.ErrNoSnapshot)
 	case replication.ErrMedium:
 		return fmt.Errorf("%w: %s: %w", errRefused, m.Text, block.ErrMedium)
+	}
+	if r.remote && m.Text != "" {
+		return fmt.Errorf("%w: %w", errRefused, Refusal(m.Text))
 	}
 	return fmt.Errorf("%w: %v", errRefused, &m)
 }

@@ -35,7 +35,7 @@ type Settings struct {
 	Limits block.Limits
 }
 
-// Source is a snapshot of another volume.
+// Source is a snapshot of another volume, or a backup.
 type Source struct {
 	Volume   string
 	Address  string // of the server of its snapshots, host:port
@@ -43,6 +43,10 @@ type Source struct {
 	Size     uint64    // bytes
 	From     time.Time // when copying begins
 	ReadOnly bool      // hosts cannot change the copy
+	// Backup is the ID of the backup, if the source is one. A mover serves it.
+	Backup string
+	// AcceptLoss lets damaged blocks become zeroes once no more bytes than that are left to copy.
+	AcceptLoss uint64
 }
 
 // Head returns the bytes at the beginning of the volume that hosts do not see.

@@ -1,10 +1,13 @@
 package targetd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cask-storage/cask/internal/app/targetd/limit"
@@ -40,7 +43,8 @@ func (c Config) newContent(ctx context.Context, t *target.Target, limiter *limit
 		return t
 	}
 	return &copied{Target: t, ctx: ctx, from: from, limiter: limiter, hurry: make(chan struct{}, 1),
-		source: snapshotio.NewReader(snapshotio.Options{Address: from.Address, Volume: from.Volume, Seq: from.Seq, Keys: c.Keys, Log: c.Log})}
+		source: snapshotio.NewReader(snapshotio.Options{Address: from.Address, Volume: from.Volume, Seq: from.Seq, Keys: c.Keys, Log: c.Log,
+			Remote: from.Backup != ""})}
 }
 
 // copied is a volume that is a copy of another one.
@@ -51,6 +55,8 @@ type copied struct {
 	source  *snapshotio.Reader
 	limiter *limit.Limiter
 	hurry   chan struct{} // copying is to begin now
+	// acceptLoss is the newest target.Source.AcceptLoss.
+	acceptLoss atomic.Uint64
 
 	mu  sync.Mutex
 	now *origin.Device // of the present session; nil: there is none yet
@@ -67,8 +73,9 @@ func (c *copied) Device(session history.Epoch) block.Device {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := c.source.Location()
+	name := cmp.Or(c.from.Backup, fmt.Sprintf("volume %s, cask:seq %d", at.Volume, at.Seq))
 	c.now = origin.New(c.ctx, origin.Config{Device: c.Target.Device(session), Source: c.source, Size: c.from.Size, ReadOnly: c.from.ReadOnly,
-		Name: fmt.Sprintf("volume %s, cask:seq %d\n", at.Volume, at.Seq), Pace: c.limiter.Copy})
+		Name: name + "\n", Remote: c.from.Backup != "", Pace: c.limiter.Copy})
 	return c.now
 }
 
@@ -98,6 +105,7 @@ func (c *copied) unreadable() block.Set {
 // configure follows the settings of the source that can change.
 func (c *copied) configure(s target.Source) {
 	c.source.Locate(s.Address, s.Volume, s.Seq)
+	c.acceptLoss.Store(s.AcceptLoss)
 	if !time.Now().Before(s.From) {
 		c.begin()
 	}
@@ -184,6 +192,9 @@ func (c *copied) copyAll(ctx context.Context, p process) bool {
 		if err == nil || ctx.Err() != nil {
 			return err == nil
 		}
+		if errors.Is(err, block.ErrMedium) && c.giveUpDamage(ctx, p) {
+			continue
+		}
 		p.Log.Warn("the source is not copied completely; trying again", "source", c.from.Volume, "err", err)
 		if wait = min(wait+copyRetry, damageRetry); !errors.Is(err, block.ErrMedium) {
 			wait = copyRetry
@@ -194,6 +205,20 @@ func (c *copied) copyAll(ctx context.Context, p process) bool {
 		case <-time.After(wait):
 		}
 	}
+}
+
+// giveUpDamage makes zeroes of what the source cannot read, if the user has accepted that loss. It
+// reports whether any block was given up.
+func (c *copied) giveUpDamage(ctx context.Context, p process) bool {
+	d := c.current()
+	if left, known := d.Left(); !known || left > c.acceptLoss.Load() {
+		return false
+	}
+	lost, err := d.ZeroUnreadable(snapshotio.InBackground(ctx))
+	for ranges := range slices.Chunk(lost, rangesNamed) {
+		p.Log.Warn("the loss is accepted: these ranges (offset+length in bytes) are zeroes now", "ranges", fmt.Sprint(ranges))
+	}
+	return err == nil && len(lost) > 0
 }
 
 // report records the progress until ctx ends.

@@ -18,7 +18,7 @@ func (c *copied) complete(ctx context.Context) error {
 	for left, known := c.left(); !known || left > 0; left, known = c.left() {
 		c.begin()
 		if bad := c.unreadable(); len(bad) > 0 {
-			return fmt.Errorf("the volume is a clone or restore, and must be complete before its first snapshot: %s", describeDamage(c.from.Volume, bad))
+			return fmt.Errorf("the volume is a clone or restore, and must be complete before its first snapshot: %s", c.describeDamage(bad))
 		}
 		select {
 		case <-ctx.Done():

@@ -19,6 +19,7 @@ const (
 	KeyFile      = "peer.key"      // the volume's key, as NewKey makes it
 	RequiredFile = "peer.required" // when it exists, peers without the key are refused
 	SourceFile   = "source.key"    // of a copy: the SnapshotKey of the volume that it copies
+	MoverFile    = "mover.key"     // of a volume that reads from a mover: its MoverKey
 )
 
 const (
@@ -74,6 +75,18 @@ func SnapshotKey(text []byte) (string, error) {
 		return "", err
 	}
 	return hex.EncodeToString(snapshotKey(key)), nil
+}
+
+// MoverKey derives the KeyFile of the mover that serves a backup to the volume with this KeyFile.
+// It opens nothing of the volume. Its SnapshotKey is the volume's SourceFile.
+func MoverKey(text []byte) (string, error) {
+	key, err := ParseKey(text)
+	if err != nil {
+		return "", err
+	}
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte("serve backups"))
+	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
 func snapshotKey(key []byte) []byte {

@@ -68,6 +68,11 @@ type VolumeSpec struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s')",message="sleepAfter must be at least 10s; omit it to keep the volume awake"
 	SleepAfter *metav1.Duration `json:"sleepAfter,omitempty"`
+	// How long the volume stays in the recycle bin after its claim is deleted. It is purged
+	// earlier if another volume needs its space. When absent, the data is deleted with the claim.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s')",message="keepDeleted must be at least 1s; omit it to delete the data with the claim"
+	KeepDeleted *metav1.Duration `json:"keepDeleted,omitempty"`
 	// When a write reaches stable storage: flush is at the next flush, as with any disk
 	// that has a write cache; always is before the write is acknowledged.
 	// +kubebuilder:validation:Enum=flush;always

@@ -1020,6 +1020,11 @@ func (in *VolumeSpec) DeepCopyInto(out *VolumeSpec) {
 		*out = new(v1.Duration)
 		**out = **in
 	}
+	if in.KeepDeleted != nil {
+		in, out := &in.KeepDeleted, &out.KeepDeleted
+		*out = new(v1.Duration)
+		**out = **in
+	}
 	if in.Initiators != nil {
 		in, out := &in.Initiators, &out.Initiators
 		*out = make([]string, len(*in))

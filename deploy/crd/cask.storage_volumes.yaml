@@ -253,6 +253,15 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: set
+              keepDeleted:
+                description: |-
+                  How long the volume stays in the recycle bin after its claim is deleted. It is purged
+                  earlier if another volume needs its space. When absent, the data is deleted with the claim.
+                type: string
+                x-kubernetes-validations:
+                - message: keepDeleted must be at least 1s; omit it to delete the
+                    data with the claim
+                  rule: duration(self) >= duration('1s')
               locality:
                 description: |-
                   What follows the pod that uses the volume. With target (the default), the target moves to

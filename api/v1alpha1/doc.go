@@ -1,5 +1,5 @@
 // Package v1alpha1 holds the types of the API group cask.storage: StoragePool, Volume,
-// Snapshot and ProtectionPolicy. It imports apimachinery only.
+// Snapshot, ProtectionPolicy, BackupStore and Backup. It imports apimachinery only.
 //
 // +kubebuilder:object:generate=true
 // +groupName=cask.storage

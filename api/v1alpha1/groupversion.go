@@ -13,6 +13,7 @@ var GroupVersion = schema.GroupVersion{Group: "cask.storage", Version: "v1alpha1
 func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(GroupVersion, &StoragePool{}, &StoragePoolList{}, &Volume{}, &VolumeList{}, &Snapshot{}, &SnapshotList{},
 		&ProtectionPolicy{}, &ProtectionPolicyList{})
+	s.AddKnownTypes(GroupVersion, &BackupStore{}, &BackupStoreList{}, &Backup{}, &BackupList{})
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

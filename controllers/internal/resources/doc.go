@@ -59,7 +59,9 @@ type Settings struct {
 	// PoolSELinuxType is the SELinux type of IO containers and replicas. Empty: the runtime's default.
 	PoolSELinuxType string
 	// Limits of each process.
-	ReplicaLimits, TargetLimits, IOCLimits Limits
+	ReplicaLimits, TargetLimits, IOCLimits, MoverLimits Limits
+	// BackupsAtOnce is how many movers may upload or maintain backups at the same time.
+	BackupsAtOnce int
 }
 
 // Limits of one container.
@@ -86,6 +88,8 @@ func DefaultSettings() Settings {
 		ReplicaLimits:  Limits{CPU: q("10m"), Memory: q("64Mi"), MemoryLimit: q("512Mi"), WorkingShare: 75},
 		TargetLimits:   Limits{CPU: q("10m"), Memory: q("32Mi"), MemoryLimit: q("256Mi"), WorkingShare: 80},
 		IOCLimits:      Limits{CPU: q("20m"), Memory: q("32Mi"), MemoryLimit: q("128Mi"), WorkingShare: 80},
+		MoverLimits:    Limits{CPU: q("10m"), Memory: q("64Mi"), MemoryLimit: q("512Mi"), WorkingShare: 75},
+		BackupsAtOnce:  4,
 	}
 }
 

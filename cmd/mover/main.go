@@ -1,0 +1,33 @@
+// Command cask-mover moves data between volumes and a BackupStore. The operator runs it in pods,
+// which are the only ones with the bucket's credentials.
+package main
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/cask-storage/cask/internal/app/moverd"
+	"github.com/cask-storage/cask/internal/sys/logs"
+	"github.com/cask-storage/cask/internal/sys/version"
+)
+
+func main() {
+	var logging logs.Options
+	f := flag.NewFlagSet("cask-mover", flag.ExitOnError)
+	logging.Flags(f)
+	version.Flag(f)
+	c, err := moverd.Parse(f, os.Args[1:])
+	if err != nil {
+		os.Exit(2)
+	}
+	c.Log = logging.Start(os.Stderr).With("command", c.Command, "store", c.Store.Name)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	if report := moverd.Run(ctx, c); report.Failed() {
+		c.Log.Error("the mover has failed", "reason", report.Reason, "err", report.Message)
+		os.Exit(1)
+	}
+}

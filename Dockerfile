@@ -2,7 +2,7 @@
 #
 #   docker build --target operator -t cask-operator .
 #
-# targets: operator csi target replica ioc. The programs are compiled in the
+# targets: operator csi target replica ioc mover. The programs are compiled in the
 # stage "compiled"; with --build-arg PROGRAMS=prebuilt those of `make build` in
 # bin/ are taken instead, as hack/images.sh does.
 ARG PROGRAMS=compiled
@@ -32,6 +32,11 @@ FROM scratch AS target
 COPY --from=programs /bin-out/cask-target /cask-target
 USER 65532:65532
 ENTRYPOINT ["/cask-target"]
+
+FROM scratch AS mover
+COPY --from=programs /bin-out/cask-mover /cask-mover
+USER 65532:65532
+ENTRYPOINT ["/cask-mover"]
 
 # It contains ZFS: see NOTICE.
 FROM scratch AS replica

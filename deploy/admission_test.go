@@ -46,6 +46,7 @@ var holders = map[string]struct{ account, pod, node string }{
 	"unbound plugin":      {"cask-csi-node", "", ""},
 	"attach":              {"cask-attach", "cask-attach-", "ready"},
 	"replica":             {"cask-replica", "a-rep-r0-", "ready"},
+	"mover":               {"cask-mover", "cask-backup-", "ready"},
 	"operator":            {"cask-operator", "cask-operator-", "ready"},
 	"controller":          {"cask-csi-controller", "cask-csi-controller-", "ready"},
 }

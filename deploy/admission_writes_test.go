@@ -103,6 +103,7 @@ var nodeWrites = []write{
 	{"unbound ioc", "apply StoragePool/q status", `{status: {nodes: [{name: ready, ready: true}]}}`, "not bound to a pod"},
 	{"ioc", "patch Snapshot/taken status", `{status: {frozen: true}}`, noRight},
 	{"ioc", "get Secret/a-peers", "", noRight},
+	{"mover", "get Secret/a-peers", "", noRight},
 	{"other plugin", "update Snapshot/of-a status", `{status: {step: Quiet}}`, "node lost was not asked"},
 	{"plugin", "patch Snapshot/of-b status", `{status: {frozen: true}}`, "node ready was not asked"},
 	{"plugin", "patch Snapshot/of-a status", `{status: {step: Ended}}`, "from Freezing to Quiet"},
@@ -178,6 +179,8 @@ var operatorWrites = []write{
 	{"operator", "delete VolumeSnapshot/scheduled", "", allowed},
 	{"operator", "delete VolumeGroupSnapshot/scheduled", "", allowed},
 	{"operator", "create", `{` + newSecret + `a-auth}}`, allowed},
+	{"operator", "create", `{` + newSecret + `a-reader}}`, allowed},
+	{"operator", "create", `{` + newSecret + `cask-backup-key}}`, allowed},
 	{"operator", "update Secret/a-peers", `{stringData: {a: b}}`, allowed},
 
 	{"operator", "create", `{apiVersion: v1, kind: Node, metadata: {name: new}}`, "only the empty placeholder"},

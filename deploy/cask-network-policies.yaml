@@ -67,6 +67,7 @@ spec:
           operator: In
           values:
           - target
+          - mover
     - podSelector:
         matchLabels:
           app.kubernetes.io/component: cask-csi-controller
@@ -80,6 +81,34 @@ spec:
       operator: In
       values:
       - target
+      - mover
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-movers
+    app.kubernetes.io/name: cask
+  name: cask-movers
+  namespace: cask-system
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: cask-operator
+          app.kubernetes.io/name: cask
+    ports:
+    - port: 9500
+      protocol: TCP
+  podSelector:
+    matchExpressions:
+    - key: cask.storage/role
+      operator: In
+      values:
+      - mover
   policyTypes:
   - Ingress
 ---

@@ -3029,6 +3029,15 @@ metadata:
   name: cask-attach
   namespace: cask-system
 ---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-mover
+    app.kubernetes.io/name: cask
+  name: cask-mover
+  namespace: cask-system
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -3105,6 +3114,7 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
+  - backupstores
   - protectionpolicies
   verbs:
   - get
@@ -3113,6 +3123,7 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
+  - backupstores/finalizers
   - protectionpolicies/status
   - snapshots/status
   - storagepools/finalizers
@@ -3276,11 +3287,18 @@ rules:
   - cask.storage
   resources:
   - snapshots
+  - backups
   verbs:
   - get
   - list
   - create
   - delete
+- apiGroups:
+  - cask.storage
+  resources:
+  - backupstores
+  verbs:
+  - get
 - apiGroups:
   - cask.storage
   resources:
@@ -3550,7 +3568,9 @@ rules:
   - ""
   resources:
   - pods
+  - services
   verbs:
+  - create
   - delete
   - get
   - list
@@ -3577,17 +3597,6 @@ rules:
   verbs:
   - get
   - list
-  - watch
-- apiGroups:
-  - ""
-  resources:
-  - services
-  verbs:
-  - create
-  - delete
-  - get
-  - list
-  - update
   - watch
 - apiGroups:
   - apps
@@ -4309,9 +4318,10 @@ spec:
   validations:
   - expression: '(request.operation == ''UPDATE'' || object.type == ''Opaque'') &&
       object.metadata.name.matches(request.userInfo.username in [''system:serviceaccount:cask-system:cask-operator'']
-      ? ''-(auth|peers)$'' : ''^cask-node-key$'')'
-    message: the operator may write only the Secrets VOLUME-auth and VOLUME-peers,
-      and the CSI controller only cask-node-key, all of type Opaque
+      ? ''-(auth|peers|reader)$|^cask-backup-key$'' : ''^cask-node-key$'')'
+    message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader
+      and cask-backup-key, and the CSI controller only cask-node-key, all of type
+      Opaque
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -4455,6 +4465,9 @@ subjects:
   namespace: cask-system
 - kind: ServiceAccount
   name: cask-target
+  namespace: cask-system
+- kind: ServiceAccount
+  name: cask-mover
   namespace: cask-system
 - kind: ServiceAccount
   name: snapshot-controller
@@ -4761,6 +4774,7 @@ spec:
         - --timeout=60s
         - --kube-api-qps=50
         - --kube-api-burst=100
+        - --extra-create-metadata
         - --feature-gates=CSIVolumeGroupSnapshot=$(GROUP_SNAPSHOTS)
         envFrom:
         - configMapRef:
@@ -5041,6 +5055,8 @@ spec:
       - storagepools.cask.storage
       - snapshots.cask.storage
       - protectionpolicies.cask.storage
+      - backupstores.cask.storage
+      - backups.cask.storage
       resources:
       - customresourcedefinitions
   paramKind:
@@ -5084,6 +5100,8 @@ spec:
       - storagepools.cask.storage
       - snapshots.cask.storage
       - protectionpolicies.cask.storage
+      - backupstores.cask.storage
+      - backups.cask.storage
       resources:
       - customresourcedefinitions
   paramKind:

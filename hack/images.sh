@@ -10,7 +10,7 @@ set -euo pipefail
 BASE=docker.io/library/debian:bookworm-slim
 PREFIX=${CASK_IMAGE_PREFIX:-localhost/}
 TAG=${CASK_IMAGE_TAG:-dev}
-PRODUCT=(operator csi target replica ioc)
+PRODUCT=(operator csi target replica ioc mover)
 SIDECARS=(csi-provisioner csi-attacher csi-resizer csi-snapshotter csi-snapshot-controller)
 KEEP=5 # other checkouts may be about to load theirs
 ALL=("${PRODUCT[@]}" "${SIDECARS[@]}" postgres)

@@ -1,7 +1,7 @@
 # Default values of the Cask chart. README.md has a table of them.
 
 # The image of the operator is <imagePrefix>operator:<imageTag>. The others are csi,
-# target, replica and ioc. An empty tag means the appVersion of the chart.
+# target, replica, ioc and mover. An empty tag means the appVersion of the chart.
 imagePrefix: localhost/cask-
 imageTag: ""
 
@@ -12,6 +12,7 @@ images:
   target: ""
   replica: ""
   ioc: ""
+  mover: ""
 
 # The CSI sidecars of Kubernetes.
 provisionerImage: localhost/csi-provisioner:dev
@@ -73,6 +74,10 @@ volumeUpdates:
 volumeStarts:
   perNode: 6
 
+# How many movers may upload or maintain backups at the same time.
+backups:
+  atOnce: 4
+
 # Name of the StorageClass that the first installation creates. Empty: none.
 storageClass: cask
 
@@ -129,6 +134,8 @@ resources:
   target: {} # requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}
   replica: {} # requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 512Mi}
   ioc: {} # requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}
+  # The pods that move data to and from a BackupStore.
+  mover: {} # requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 512Mi}
 
 # Labels of all objects and pods of this chart. The labels app.kubernetes.io/name and
 # app.kubernetes.io/component cannot change.

@@ -9,6 +9,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	_ "golang.org/x/crypto/x509roots/fallback" // the image has no other files, so the program has the public CAs
+
 	"github.com/cask-storage/cask/internal/app/moverd"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/internal/sys/version"

@@ -14,6 +14,8 @@ import (
 	"os"
 	"path"
 	"runtime/debug"
+	"strconv"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -82,6 +84,8 @@ func parse(args []string, out io.Writer) (options, error) {
 	limits(f, "replica", &o.settings.ReplicaLimits)
 	limits(f, "target", &o.settings.TargetLimits)
 	limits(f, "ioc", &o.settings.IOCLimits)
+	limits(f, "mover", &o.settings.MoverLimits)
+	f.Func("backups-at-once", "how many movers may upload or maintain backups at the same time (default 4)", o.setBackupsAtOnce)
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -101,6 +105,15 @@ func (o *options) setFirstPool(dir string) error {
 		return fmt.Errorf("want the absolute path of a directory, such as /var/lib/cask/pool")
 	}
 	o.firstPool = dir
+	return nil
+}
+
+func (o *options) setBackupsAtOnce(text string) error {
+	n, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil || n < 1 {
+		return fmt.Errorf("want a number of at least 1")
+	}
+	o.settings.BackupsAtOnce = n
 	return nil
 }
 

@@ -39,6 +39,8 @@ spec:
           - storagepools.cask.storage
           - snapshots.cask.storage
           - protectionpolicies.cask.storage
+          - backupstores.cask.storage
+          - backups.cask.storage
   validations:
     - expression: "false"
       messageExpression: >-

@@ -327,7 +327,7 @@ spec:
   validations:
     - expression: >-
         (request.operation == 'UPDATE' || object.type == 'Opaque') &&
-        object.metadata.name.matches({{ include "cask.cel.from" (list . "cask-operator") }} ? '-(auth|peers)$' : '^cask-node-key$')
-      message: the operator may write only the Secrets VOLUME-auth and VOLUME-peers, and the CSI controller only cask-node-key, all of type Opaque
+        object.metadata.name.matches({{ include "cask.cel.from" (list . "cask-operator") }} ? '-(auth|peers|reader)$|^cask-backup-key$' : '^cask-node-key$')
+      message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader and cask-backup-key, and the CSI controller only cask-node-key, all of type Opaque
       reason: Forbidden
 {{- end }}

@@ -84,7 +84,7 @@ spec:
               protocol: TCP
 {{- end }}
 ---
-# Other targets and the CSI controller read snapshots.
+# Targets, movers and the CSI controller read snapshots from targets, and backups from movers.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -97,7 +97,7 @@ spec:
     matchExpressions:
       - key: cask.storage/role
         operator: In
-        values: [target]
+        values: [target, mover]
   policyTypes: [Ingress]
   ingress:
     - ports:
@@ -108,10 +108,34 @@ spec:
             matchExpressions:
               - key: cask.storage/role
                 operator: In
-                values: [target]
+                values: [target, mover]
         - podSelector:
             matchLabels:
               {{- include "cask.selectorLabels" "cask-csi-controller" | nindent 14 }}
+---
+# The operator reads the status of movers.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: cask-movers
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cask.labels" (list . "cask-movers") | nindent 4 }}
+spec:
+  podSelector:
+    matchExpressions:
+      - key: cask.storage/role
+        operator: In
+        values: [mover]
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 9500
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "cask.selectorLabels" "cask-operator" | nindent 14 }}
 ---
 # Replicas accept targets and replicas, and connect only to replicas.
 apiVersion: networking.k8s.io/v1

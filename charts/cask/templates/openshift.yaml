@@ -4,7 +4,7 @@ it. The default ones allow neither a fixed user ID nor a hostPath. Other cluster
 Replicas are not privileged, but have a hostPath. Drain guards use their account.
 */}}
 {{- $accounts := dict
-  "nonroot-v2" (list "cask-operator" "cask-csi-controller" "cask-target" "snapshot-controller")
+  "nonroot-v2" (list "cask-operator" "cask-csi-controller" "cask-target" "cask-mover" "snapshot-controller")
   "privileged" (list "cask-csi-node" "cask-attach" "cask-ioc" "cask-replica") }}
 {{- range $constraints, $users := $accounts }}
 {{- $name := printf "cask-scc-%s" $constraints }}

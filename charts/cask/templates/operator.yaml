@@ -41,7 +41,7 @@ spec:
             - --node-priority-class={{ include "cask.nodePriorityClass" . }}
             - --volume-priority-class={{ (.Values.priorityClasses).volume | default "system-node-critical" }}
             - {{ (.Values.volumePods).tolerations | default list | toJson | printf "--volume-tolerations=%s" | quote }}
-            {{- range $name := list "target" "replica" "ioc" }}
+            {{- range $name := list "target" "replica" "ioc" "mover" }}
             {{- if get ($.Values.images | default dict) $name }}
             - --{{ $name }}-image={{ include "cask.image" (list $ $name) }}
             {{- end }}
@@ -62,13 +62,18 @@ spec:
             - --volume-starts-per-node={{ int .perNode }}
             {{- end }}
             {{- end }}
+            {{- with .Values.backups }}
+            {{- if ne (int (.atOnce | default 4)) 4 }}
+            - --backups-at-once={{ int .atOnce }}
+            {{- end }}
+            {{- end }}
             {{- with .Values.seLinuxType | default (.Capabilities.APIVersions.Has "security.openshift.io/v1" | ternary "spc_t" "") }}
             - --pool-selinux-type={{ . }}
             {{- end }}
             {{- with (.Values.storagePool).directory }}
             - {{ printf "--storage-pool-directory=%s" . | quote }}
             {{- end }}
-            {{- range $name := list "target" "replica" "ioc" }}
+            {{- range $name := list "target" "replica" "ioc" "mover" }}
             {{- $resources := get ($.Values.resources | default dict) $name | default dict }}
             {{- with ($resources.requests).cpu }}
             - --{{ $name }}-cpu={{ . }}

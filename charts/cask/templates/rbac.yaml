@@ -1,6 +1,6 @@
 {{- /* admission.yaml confines these rights further. */}}
-{{- /* cask-replica and cask-attach have no role: they never call the API server. */}}
-{{- range list "cask-operator" "cask-target" "cask-replica" "cask-ioc" "cask-csi-controller" "cask-csi-node" "cask-attach" }}
+{{- /* cask-replica, cask-attach and cask-mover have no role: they never call the API server. */}}
+{{- range list "cask-operator" "cask-target" "cask-replica" "cask-ioc" "cask-csi-controller" "cask-csi-node" "cask-attach" "cask-mover" }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -68,8 +68,11 @@ rules:
     resources: [volumes]
     verbs: [get, list, create, update, delete]
   - apiGroups: [cask.storage]
-    resources: [snapshots]
+    resources: [snapshots, backups]
     verbs: [get, list, create, delete]
+  - apiGroups: [cask.storage]
+    resources: [backupstores]
+    verbs: [get]
   - apiGroups: [cask.storage]
     resources: [storagepools]
     verbs: [list]

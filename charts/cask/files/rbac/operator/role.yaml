@@ -72,6 +72,7 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
+  - backupstores
   - protectionpolicies
   verbs:
   - get
@@ -80,6 +81,7 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
+  - backupstores/finalizers
   - protectionpolicies/status
   - snapshots/status
   - storagepools/finalizers
@@ -175,7 +177,9 @@ rules:
   - ""
   resources:
   - pods
+  - services
   verbs:
+  - create
   - delete
   - get
   - list
@@ -202,17 +206,6 @@ rules:
   verbs:
   - get
   - list
-  - watch
-- apiGroups:
-  - ""
-  resources:
-  - services
-  verbs:
-  - create
-  - delete
-  - get
-  - list
-  - update
   - watch
 - apiGroups:
   - apps

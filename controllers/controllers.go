@@ -19,6 +19,7 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/attachpods"
 	"github.com/cask-storage/cask/controllers/internal/autogrow"
 	"github.com/cask-storage/cask/controllers/internal/balance"
+	"github.com/cask-storage/cask/controllers/internal/binding"
 	"github.com/cask-storage/cask/controllers/internal/compact"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
 	"github.com/cask-storage/cask/controllers/internal/protection"
@@ -83,6 +84,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&protection.Reconciler{Client: c, API: api, Events: events},
 		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
+		&binding.Reconciler{Client: c},
 		&attachpods.Reconciler{Client: c, API: api, Namespace: o.Settings.Namespace},
 		&autogrow.Reconciler{Client: c, Events: events, Namespace: o.Settings.Namespace},
 		storagepool.First{Directory: o.FirstPool},

@@ -22,7 +22,8 @@ import (
 )
 
 // newPooledVolume is a volume of one replica, which reaches its pool as in a cluster.
-func newPooledVolume(t *testing.T) (*rotSetup, ioc.Engine) {
+// The function stops the replica, and returns its error.
+func newPooledVolume(t *testing.T) (*rotSetup, ioc.Engine, func() error) {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -51,22 +52,25 @@ func newPooledVolume(t *testing.T) (*rotSetup, ioc.Engine) {
 	run(func() error { return ioc.Serve(ctx, socket, ioc.NewHandler(ioc.Only{Gate: gate, Name: "v-r0"})) })
 	o := options{Config: replicad.Config{Identity: replica.Identity{Volume: "v", Replica: "r0"}, Place: dir, Log: log}}
 	o.OpenStore, o.CreateStore = o.open, o.create
-	cfg, err := o.Core(ctx)
+	serving, stop := context.WithCancel(ctx)
+	cfg, err := o.Core(serving)
 	ids, record := []quorum.ReplicaID{"r0"}, target.FileAuthority{Path: filepath.Join(dir, "record.json")}
 	must(errors.Join(err, record.CreateRecord(volume.Record{Voters: ids})))
-	run(func() error { return replica.NewServer(cfg).Serve(ctx, l) })
+	served := sync.OnceValue(func() error { return replica.NewServer(cfg).Serve(serving, l) })
+	run(served)
 	s := &rotSetup{t: t, want: make([]byte, rotData), rng: rand.New(rand.NewSource(1))}
 	s.tg = target.New(target.Config{Volume: volume.Config{Instance: "t", Level: quorum.Quorum, Replicas: ids, Size: rotVolume, Volume: "v", Timing: volume.DefaultTiming()},
 		Addresses: map[quorum.ReplicaID]string{"r0": l.Addr().String()}, Authority: record, Log: log})
 	run(func() error { return s.tg.Run(ctx) })
 	s.await("the volume serves", func() bool { return s.tg.Status().Serving })
-	return s, pool
+	return s, pool, func() error { stop(); return served() }
 }
 
 // TestRoomComesBack: the pool gets back the room of a snapshot that is dropped, and the next
-// snapshot takes it again.
+// snapshot takes it again. The room also comes back if the replica stops right after the drop, as
+// that of a sleeping volume does after a backup.
 func TestRoomComesBack(t *testing.T) {
-	s, pool := newPooledVolume(t)
+	s, pool, stop := newPooledVolume(t)
 	promised := func() uint64 {
 		st, err := pool.Status(t.Context())
 		if err != nil {
@@ -75,7 +79,7 @@ func TestRoomComesBack(t *testing.T) {
 		return st.Promised
 	}
 	before := promised()
-	for _, name := range []string{"first", "second"} {
+	for _, name := range []string{"first", "second", "last"} {
 		s.write()
 		s.do(block.OpFlush, 0, nil)
 		if _, err := s.tg.TakeSnapshot(t.Context(), name); err != nil || promised() <= before {
@@ -84,6 +88,11 @@ func TestRoomComesBack(t *testing.T) {
 		if err := s.tg.DropSnapshot(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
-		s.await("the room is back", func() bool { return promised() == before })
+		if name != "last" {
+			s.await("the room is back", func() bool { return promised() == before })
+		}
+	}
+	if err := stop(); err != nil || promised() != before {
+		t.Errorf("the stopped replica has reserved %d bytes more than before its snapshots: %v", promised()-before, err)
 	}
 }

@@ -36,7 +36,7 @@ type Reservation struct {
 // Release reserves only what a volume of size bytes needs, and kept bytes besides it.
 func (x Extents) Release(size, kept uint64) (Reservation, error) {
 	const mib = 1 << 20
-	ctx, cancel := context.WithTimeout(x.Ctx, releaseTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.Ctx), releaseTimeout) // also while the replica stops
 	defer cancel()
 	ext, err := ioc.Release(ctx, x.Engine, x.Name, ExtentSize(size)+(kept+mib-1)/mib*mib)
 	if err != nil || ext.Reserved == 0 || ext.Allocated <= ext.Reserved {
@@ -140,11 +140,24 @@ func (s *Server) watchRoom(ctx context.Context) {
 	for s.core.cfg.Release != nil {
 		select {
 		case <-ctx.Done():
+			s.releaseRoomAtStop()
 			return
 		case <-gotune.NextTick(releaseLook):
 			s.releaseRoom()
 		}
 	}
+}
+
+// releaseRoomAtStop is the last look. A volume can fall asleep right after it has dropped a
+// snapshot, and would keep that room until it wakes. The next process makes room again if needed.
+func (s *Server) releaseRoomAtStop() {
+	r := &s.core.releases
+	if s.core.Err() != nil || !r.TryLock() {
+		return
+	}
+	r.prepared, r.wait = 0, 0
+	r.Unlock()
+	s.releaseRoom()
 }
 
 // releaseRoom is one look. Only a message that needs room waits for its call of the pool.

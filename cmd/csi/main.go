@@ -39,7 +39,7 @@ func newRoot() *cobra.Command {
 	f := flag.NewFlagSet("", flag.ContinueOnError)
 	l.Flags(f)
 	root.PersistentFlags().AddGoFlagSet(f)
-	root.AddCommand(controllerCommand(), nodeCommand(), attachCommand(l), childCommand(), helperCommand(), attachmentsCommand(), probeCommand())
+	root.AddCommand(controllerCommand(), nodeCommand(), attachCommand(l), childCommand(), helperCommand(), attachmentsCommand(), probeCommand(), checkCommand())
 	return root
 }
 

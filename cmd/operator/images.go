@@ -17,6 +17,7 @@ func images(f *flag.FlagSet, i *controllers.Images) {
 	f.StringVar(&i.Replica, "replica-image", "", "image of replicas, with a tag or a digest (default <prefix>replica:<tag>)")
 	f.StringVar(&i.IOC, "ioc-image", "", "image of IO containers, with a tag or a digest (default <prefix>ioc:<tag>)")
 	f.StringVar(&i.Mover, "mover-image", "", "image of movers, with a tag or a digest (default <prefix>mover:<tag>)")
+	f.StringVar(&i.CSI, "csi-image", "", "image with which drills check file systems, with a tag or a digest (default <prefix>csi:<tag>)")
 	f.Func("image-pull-policy", "Always, IfNotPresent or Never, for the pods that the operator creates (default: Kubernetes decides)", func(text string) error {
 		i.PullPolicy = corev1.PullPolicy(text)
 		switch i.PullPolicy {

@@ -120,7 +120,10 @@ type BackupStatus struct {
 	// When the series was last maintained: expired backups removed, and locks renewed.
 	// +optional
 	MaintainedAt *metav1.Time `json:"maintainedAt,omitempty"`
-	// Conditions of the backup: Ready, and Maintained.
+	// How far the verification of the series is. The newest Backup of the series has it.
+	// +optional
+	Verification *SeriesVerification `json:"verification,omitempty"`
+	// Conditions of the backup: Ready, Intact and Maintained.
 	// +listType=map
 	// +listMapKey=type
 	// +optional
@@ -149,6 +152,7 @@ const (
 // +kubebuilder:printcolumn:name="Store",type=string,JSONPath=`.spec.store`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Intact",type=string,JSONPath=`.status.conditions[?(@.type=="Intact")].status`
 // +kubebuilder:printcolumn:name="Size",type=string,JSONPath=`.status.size`
 // +kubebuilder:printcolumn:name="Taken",type=date,JSONPath=`.status.takenAt`
 // +kubebuilder:printcolumn:name="Sent",type=integer,priority=1,JSONPath=`.status.sentBytes`
@@ -165,7 +169,9 @@ type Backup struct {
 }
 
 // Stored reports whether the bucket has the backup.
-func (b *Backup) Stored() bool { return meta.IsStatusConditionTrue(b.Status.Conditions, ConditionReady) }
+func (b *Backup) Stored() bool {
+	return meta.IsStatusConditionTrue(b.Status.Conditions, ConditionReady)
+}
 
 // Imported reports whether the object only describes what the bucket has.
 func (b *Backup) Imported() bool { return b.Spec.Source == nil }

@@ -75,6 +75,10 @@ type BackupStoreSpec struct {
 	// +kubebuilder:default="7d"
 	// +kubebuilder:validation:MaxLength=32
 	KeepDeleted string `json:"keepDeleted,omitempty"`
+	// Time in which all stored parts are read and checked, a share each day: at least 1m, or never.
+	// +kubebuilder:default="30d"
+	// +kubebuilder:validation:MaxLength=32
+	VerifyEvery string `json:"verifyEvery,omitempty"`
 	// Limit for the traffic of each mover, in bytes per second, such as 10MB/s or 50Mi.
 	// Unlimited when absent.
 	// +optional

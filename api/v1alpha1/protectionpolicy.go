@@ -28,6 +28,9 @@ type ProtectionPolicySpec struct {
 	// Whether the policy is paused: it takes no snapshots and deletes none.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
+	// When the newest backups are restored into temporary claims and checked.
+	// +optional
+	Drill *Drill `json:"drill,omitempty"`
 }
 
 // Keep has the retention rules. Periods without a snapshot do not count.
@@ -91,6 +94,9 @@ type ProtectionPolicyStatus struct {
 	// When a snapshot was last deleted early, because a pool was low on space.
 	// +optional
 	LastEarlyDeletion *metav1.Time `json:"lastEarlyDeletion,omitempty"`
+	// What verification and drills have found about the claims' backups.
+	// +optional
+	Proof *ProofStatus `json:"proof,omitempty"`
 	// Conditions of the policy.
 	// +listType=map
 	// +listMapKey=type
@@ -113,6 +119,7 @@ const (
 // +kubebuilder:printcolumn:name="Schedule",type=string,JSONPath=`.spec.schedule`
 // +kubebuilder:printcolumn:name="Protected",type=string,JSONPath=`.status.conditions[?(@.type=="Protected")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Protected")].reason`
+// +kubebuilder:printcolumn:name="Proven",type=string,JSONPath=`.status.conditions[?(@.type=="Proven")].status`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type ProtectionPolicy struct {
 	metav1.TypeMeta   `json:",inline"`

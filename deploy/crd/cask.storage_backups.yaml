@@ -29,6 +29,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Intact")].status
+      name: Intact
+      type: string
     - jsonPath: .status.size
       name: Size
       type: string
@@ -181,7 +184,7 @@ spec:
                 description: The claim that was backed up, as <namespace>/<name>.
                 type: string
               conditions:
-                description: 'Conditions of the backup: Ready, and Maintained.'
+                description: 'Conditions of the backup: Ready, Intact and Maintained.'
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -277,6 +280,48 @@ spec:
                 description: When the snapshot was taken.
                 format: date-time
                 type: string
+              verification:
+                description: How far the verification of the series is. The newest
+                  Backup of the series has it.
+                properties:
+                  coveredAt:
+                    description: When the last complete round began. It has read all
+                      parts that existed then.
+                    format: date-time
+                    type: string
+                  dueAt:
+                    description: When the present round should be complete. Absent
+                      while verification is off.
+                    format: date-time
+                    type: string
+                  permille:
+                    description: How much of the present round is done, in thousandths.
+                    format: int32
+                    type: integer
+                  problem:
+                    description: Why the last attempt has failed.
+                    type: string
+                  request:
+                    description: Value of the store's annotation cask.storage/verify
+                      that was last carried out.
+                    type: string
+                  retryAt:
+                    description: When the next attempt starts after a failure.
+                    format: date-time
+                    type: string
+                  revision:
+                    description: Number of updates. Of the Backups of a series, the
+                      one with the highest has the present state.
+                    format: int64
+                    type: integer
+                  roundStartedAt:
+                    description: When the present round began.
+                    format: date-time
+                    type: string
+                required:
+                - revision
+                - roundStartedAt
+                type: object
             type: object
         required:
         - spec

@@ -26,6 +26,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Protected")].reason
       name: Reason
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Proven")].status
+      name: Proven
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -62,6 +65,37 @@ spec:
                   if together is set.
                 maxLength: 253
                 type: string
+              drill:
+                description: When the newest backups are restored into temporary claims
+                  and checked.
+                properties:
+                  cronJob:
+                    description: |-
+                      Name of a suspended CronJob in the policy's namespace, whose Job checks the restored data.
+                      It must have the annotation cask.storage/drill with the policy's name, and may mount only
+                      temporary claims. These have the name CLAIM-drill-POLICY.
+                    maxLength: 52
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                  schedule:
+                    description: 'When drills start, in cron format and in the policy''s
+                      time zone: "0 3 * * sun" or "@weekly".'
+                    maxLength: 256
+                    type: string
+                  storageClassName:
+                    description: StorageClass of the temporary claims. Defaults to
+                      that of each live claim.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                  timeout:
+                    description: How long one drill may take, from 1m to 7d. Defaults
+                      to 6h.
+                    maxLength: 32
+                    type: string
+                required:
+                - schedule
+                type: object
               keep:
                 description: |-
                   Retention rules. A snapshot is retained if any rule keeps it. The last good snapshot is
@@ -279,6 +313,225 @@ spec:
                   was low on space.
                 format: date-time
                 type: string
+              proof:
+                description: What verification and drills have found about the claims'
+                  backups.
+                properties:
+                  claims:
+                    description: The claims that have backups, or get drills.
+                    items:
+                      description: ClaimProof is what is known about the backups of
+                        one claim.
+                      properties:
+                        damaged:
+                          description: Number of its backups that are damaged.
+                          format: int32
+                          type: integer
+                        failure:
+                          description: Why a drill has failed. It stays until a later
+                            one passes.
+                          type: string
+                        lastBackupAt:
+                          description: When its newest backup was taken.
+                          format: date-time
+                          type: string
+                        lastDrill:
+                          description: How its last drill has ended.
+                          properties:
+                            backup:
+                              description: ID of the backup.
+                              type: string
+                            message:
+                              description: What it has checked, or what is wrong.
+                              type: string
+                            outcome:
+                              description: Passed, Failed or NotRun.
+                              type: string
+                            reason:
+                              description: Why it has not passed, as one word.
+                              type: string
+                            request:
+                              description: Value of the policy's annotation cask.storage/drill-now
+                                at that time.
+                              type: string
+                            startedAt:
+                              description: When it began.
+                              format: date-time
+                              type: string
+                            steps:
+                              description: How long each step took.
+                              items:
+                                description: DrillStep is a step of a drill that has
+                                  ended.
+                                properties:
+                                  name:
+                                    description: Provision, Restore, Compare, Check,
+                                      Replay, Recheck, Job or Cleanup.
+                                    type: string
+                                  seconds:
+                                    description: How long it took.
+                                    format: int64
+                                    type: integer
+                                required:
+                                - name
+                                - seconds
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - outcome
+                          - startedAt
+                          type: object
+                        name:
+                          description: Name of the PersistentVolumeClaim.
+                          type: string
+                        newestDamaged:
+                          description: Whether its newest backup is damaged.
+                          type: boolean
+                        nextDrill:
+                          description: When its next drill is due.
+                          format: date-time
+                          type: string
+                        overdueAt:
+                          description: |-
+                            When it is overdue unless a drill passes: two scheduled times after the last one that has,
+                            plus the timeout.
+                          format: date-time
+                          type: string
+                        provenBackupAt:
+                          description: When the newest backup was taken that has passed
+                            a drill.
+                          format: date-time
+                          type: string
+                        verifiedBackupAt:
+                          description: When the newest backup was taken of which verification
+                            has read all parts.
+                          format: date-time
+                          type: string
+                        volume:
+                          description: Name of its Volume. A claim that gets another
+                            one begins without proof.
+                          type: string
+                      required:
+                      - name
+                      - volume
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  running:
+                    description: The drill in progress.
+                    properties:
+                      cronJob:
+                        description: Name of the CronJob whose Job it runs.
+                        type: string
+                      members:
+                        description: The claims that it restores.
+                        items:
+                          description: DrillMember is one claim of a drill in progress.
+                          properties:
+                            backup:
+                              description: ID of its backup.
+                              type: string
+                            block:
+                              description: Whether the claim's volume mode is Block.
+                              type: boolean
+                            claim:
+                              description: Name of the live claim.
+                              type: string
+                            keeps:
+                              description: Name of the VolumeSnapshot or VolumeGroupSnapshot.
+                                The policy keeps it until the drill ends.
+                              type: string
+                            needsReplay:
+                              description: Whether its file system must be mounted
+                                before it can be checked.
+                              type: boolean
+                            node:
+                              description: Node that the temporary claim is provisioned
+                                for, if its class waits for a consumer.
+                              type: string
+                            restored:
+                              description: Name of the temporary claim's Volume.
+                              type: string
+                            size:
+                              description: Size of the backup, in bytes.
+                              format: int64
+                              type: integer
+                            snapshot:
+                              description: Name of the VolumeSnapshot that is restored.
+                              type: string
+                            storageClass:
+                              description: StorageClass of the temporary claim.
+                              type: string
+                            takenAt:
+                              description: When the backup was taken.
+                              format: date-time
+                              type: string
+                            volume:
+                              description: Name of the live claim's Volume.
+                              type: string
+                          required:
+                          - backup
+                          - claim
+                          - keeps
+                          - size
+                          - snapshot
+                          - storageClass
+                          - takenAt
+                          - volume
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      request:
+                        description: Value of the policy's annotation cask.storage/drill-now
+                          at that time.
+                        type: string
+                      startedAt:
+                        description: When it began.
+                        format: date-time
+                        type: string
+                      step:
+                        description: The present step.
+                        type: string
+                      stepStartedAt:
+                        description: When that step began.
+                        format: date-time
+                        type: string
+                      steps:
+                        description: The steps that have ended.
+                        items:
+                          description: DrillStep is a step of a drill that has ended.
+                          properties:
+                            name:
+                              description: Provision, Restore, Compare, Check, Replay,
+                                Recheck, Job or Cleanup.
+                              type: string
+                            seconds:
+                              description: How long it took.
+                              format: int64
+                              type: integer
+                          required:
+                          - name
+                          - seconds
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      waiting:
+                        description: What that step waits for.
+                        type: string
+                    required:
+                    - members
+                    - startedAt
+                    - step
+                    - stepStartedAt
+                    type: object
+                  schedule:
+                    description: Schedule and time zone from which the times of the
+                      next drills were computed.
+                    type: string
+                type: object
             type: object
         required:
         - spec

@@ -43,11 +43,11 @@ type Store struct {
 	v1alpha1.BackupStoreSpec
 }
 
-// StoreOf returns what a mover needs of a BackupStore. It leaves out the namespaces, so that a
-// change of them restarts no mover.
+// StoreOf returns what a mover needs of a BackupStore. It leaves out what only the operator uses, so that a
+// change of that restarts no mover.
 func StoreOf(s *v1alpha1.BackupStore) Store {
 	out := Store{Name: s.Name, BackupStoreSpec: s.Spec}
-	out.Namespaces = nil
+	out.Namespaces, out.VerifyEvery = nil, ""
 	return out
 }
 

@@ -150,6 +150,12 @@ spec:
                 maxLength: 253
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
+              verifyEvery:
+                default: 30d
+                description: 'Time in which all stored parts are read and checked,
+                  a share each day: at least 1m, or never.'
+                maxLength: 32
+                type: string
             required:
             - bucket
             - endpoint

@@ -5078,6 +5078,7 @@ spec:
         - --timeout=60s
         - --kube-api-qps=50
         - --kube-api-burst=100
+        - --retry-interval-max=1m
         - --extra-create-metadata
         - --feature-gates=CSIVolumeGroupSnapshot=$(GROUP_SNAPSHOTS)
         envFrom:

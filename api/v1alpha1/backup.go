@@ -8,10 +8,17 @@ import (
 
 // Labels of backups and movers.
 const (
-	LabelStore  = "cask.storage/store"  // Backup, mover, Snapshot that waits for its upload: name of the BackupStore
+	LabelStore  = "cask.storage/store"  // Backup, mover: name of the BackupStore
 	LabelSeries = "cask.storage/series" // Backup, mover: the series in that store
 	LabelMover  = "cask.storage/mover"  // mover: its subcommand
 )
+
+// AnnotationBackupSeries on a Snapshot has <store>/<series>, and says that it exists only until it
+// is uploaded there. The operator then deletes it.
+const AnnotationBackupSeries = "cask.storage/backup-series"
+
+// ForBackup reports whether the snapshot exists only for an upload.
+func (s *Snapshot) ForBackup() bool { return s.Annotations[AnnotationBackupSeries] != "" }
 
 // RoleMover is the LabelRole of pods that use a BackupStore.
 const RoleMover = "mover"
@@ -187,6 +194,12 @@ func (b *Backup) Reason() string {
 // Pending reports whether the backup is not stored yet, and still can be.
 func (b *Backup) Pending() bool {
 	return b.DeletionTimestamp == nil && !b.Stored() && b.Reason() != ReasonAbandoned
+}
+
+// InTrouble reports whether a pending backup waits for more than its turn or its mover.
+func (b *Backup) InTrouble() bool {
+	reason := b.Reason()
+	return b.Pending() && reason != "" && reason != ReasonQueued && reason != ReasonUploading
 }
 
 // BackupList is a list of Backups.

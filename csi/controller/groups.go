@@ -54,20 +54,36 @@ func (g *groups) CreateVolumeGroupSnapshot(ctx context.Context, q *csi.CreateVol
 		return nil, status.Errorf(codes.Aborted, "group %s: another operation is in progress", q.GetName())
 	}
 	defer unlock()
+	if r.store != "" {
+		stored, err := g.createBackups(ctx, r, volumes)
+		if err != nil {
+			return nil, keepPending(err)
+		}
+		return &csi.CreateVolumeGroupSnapshotResponse{GroupSnapshot: stored}, nil
+	}
+	all, err := g.take(ctx, r, volumes)
+	if err != nil {
+		return nil, keepPending(err)
+	}
+	return &csi.CreateVolumeGroupSnapshotResponse{GroupSnapshot: all.shown()}, nil
+}
+
+// take makes attempts until one is taken.
+func (g *groups) take(ctx context.Context, r snapshotRequest, volumes []string) (group, error) {
 	for left := groupAttempts; ; left-- {
 		all, err := g.attempt(ctx, r, volumes)
 		switch {
 		case err != nil:
-			return nil, keepPending(err)
+			return nil, err
 		case all.taken():
-			return &csi.CreateVolumeGroupSnapshotResponse{GroupSnapshot: all.shown()}, nil
+			return all, nil
 		case slices.ContainsFunc(all, hasEarlierContent):
 			return nil, status.Errorf(codes.Unavailable, "group %s was taken earlier, and waits until all its Snapshots and Volumes are restored; "+
-				"see kubectl get snapshots.cask.storage -l %s=%s, or delete them to take it again", q.GetName(), v1alpha1.LabelGroup, r.name)
+				"see kubectl get snapshots.cask.storage -l %s=%s, or delete them to take it again", r.name, v1alpha1.LabelGroup, r.name)
 		}
 		why := all.failure()
 		if err := g.delete(ctx, all); err != nil {
-			return nil, keepPending(err)
+			return nil, err
 		}
 		if left == 1 || all.overLimit() != nil {
 			return nil, status.Error(codes.FailedPrecondition, status.Convert(why).Message()) // nothing is left of it
@@ -166,6 +182,9 @@ func (g *groups) named(ctx context.Context, id string, snapshots []string) (grou
 }
 
 func (g *groups) DeleteVolumeGroupSnapshot(ctx context.Context, q *csi.DeleteVolumeGroupSnapshotRequest) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
+	if name, ok := strings.CutPrefix(q.GetGroupSnapshotId(), backupGroupPrefix); ok {
+		return &csi.DeleteVolumeGroupSnapshotResponse{}, g.deleteBackups(ctx, name)
+	}
 	all, err := g.named(ctx, q.GetGroupSnapshotId(), q.GetSnapshotIds())
 	if err != nil {
 		return nil, err
@@ -174,6 +193,10 @@ func (g *groups) DeleteVolumeGroupSnapshot(ctx context.Context, q *csi.DeleteVol
 }
 
 func (g *groups) GetVolumeGroupSnapshot(ctx context.Context, q *csi.GetVolumeGroupSnapshotRequest) (*csi.GetVolumeGroupSnapshotResponse, error) {
+	if strings.HasPrefix(q.GetGroupSnapshotId(), backupGroupPrefix) {
+		stored, err := g.getBackups(ctx, q.GetGroupSnapshotId(), q.GetSnapshotIds())
+		return &csi.GetVolumeGroupSnapshotResponse{GroupSnapshot: stored}, err
+	}
 	all, err := g.named(ctx, q.GetGroupSnapshotId(), q.GetSnapshotIds())
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/backups"
 	"github.com/cask-storage/cask/internal/snapshotio"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
@@ -119,7 +120,7 @@ func spanOf(v *v1alpha1.Volume, x *v1alpha1.Snapshot, base string) (store.Span, 
 	switch {
 	case err != nil:
 		return span, status.Errorf(codes.NotFound, "snapshot %s does not exist", base)
-	case of == v.Name && epoch < v.Status.LostEpoch:
+	case of == v.Name && backups.Place{Epoch: epoch}.Lost(v.Status.LostEpoch):
 		return span, status.Errorf(codes.FailedPrecondition, "volume %s may have lost writes since snapshot %s; make a full backup", v.Name, base)
 	case of != v.Name || span.Since > span.Snapshot:
 		return span, invalid("the base %s must be an earlier snapshot of the same volume as %s", base, x.Handle())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,11 +18,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/backups"
 )
 
 // CreateSnapshot makes a Snapshot, or finds the one it made before, and waits until the
 // volume's target has taken it.
 func (s *Server) CreateSnapshot(ctx context.Context, q *csi.CreateSnapshotRequest) (*csi.CreateSnapshotResponse, error) {
+	if r, err := parseSnapshot(q); err == nil && r.store != "" {
+		backup, err := s.createBackup(ctx, r, q)
+		if err != nil {
+			return nil, keepPending(err)
+		}
+		return &csi.CreateSnapshotResponse{Snapshot: backup}, nil
+	}
 	x, err := s.takeSnapshot(ctx, q)
 	if err != nil {
 		return nil, keepPending(err)
@@ -50,6 +59,9 @@ func (s *Server) takeSnapshot(ctx context.Context, q *csi.CreateSnapshotRequest)
 	if x.Spec.Volume != q.GetSourceVolumeId() {
 		return nil, status.Errorf(codes.AlreadyExists, "snapshot %s already exists, but of volume %s; delete it or use another name", q.GetName(), x.Spec.Volume)
 	}
+	if x.ForBackup() && r.store == "" {
+		return nil, status.Errorf(codes.AlreadyExists, "snapshot %s already exists, but as a backup; delete it or use another name", q.GetName())
+	}
 	return x, s.taken(ctx, x)
 }
 
@@ -69,6 +81,9 @@ const kubernetesParameters = "csi.storage.k8s.io/"
 type snapshotRequest struct {
 	name   string // of the object
 	freeze bool
+	store  string // the BackupStore; empty: it is no backup
+	// What the sidecar tells of the VolumeSnapshot or VolumeGroupSnapshot.
+	namespace, content string
 }
 
 func parseSnapshot(q interface {
@@ -81,14 +96,23 @@ func parseSnapshot(q interface {
 	r = snapshotRequest{name: objectName(q.GetName()), freeze: true}
 	for name, value := range q.GetParameters() {
 		switch {
+		case name == kubernetesParameters+"volumesnapshot/namespace", name == kubernetesParameters+"volumegroupsnapshot/namespace":
+			r.namespace = value
+		case name == kubernetesParameters+"volumesnapshotcontent/name", name == kubernetesParameters+"volumegroupsnapshotcontent/name":
+			r.content = value
 		case strings.HasPrefix(name, kubernetesParameters):
+		case name == "store":
+			r.store = strings.ToLower(strings.TrimSpace(value))
+			if err := backups.CheckStoreName(r.store); err != nil {
+				return r, invalid("snapshot %s: correct the parameter store of its class: %v", q.GetName(), err)
+			}
 		case name == "deletionPolicy": // Kubernetes' tests of groups repeat this field of the class here
 		case name == "freeze":
 			if r.freeze, err = strconv.ParseBool(strings.ToLower(strings.TrimSpace(value))); err != nil {
 				return r, invalid(`snapshot %s: its class has freeze: %q; write "true" or "false"`, q.GetName(), value)
 			}
 		default:
-			return r, invalid(`snapshot %s: its class has the parameter %q, which is unknown; the only one is "freeze"`, q.GetName(), name)
+			return r, invalid(`snapshot %s: its class has the parameter %q, which is unknown; there are "freeze" and "store"`, q.GetName(), name)
 		}
 	}
 	return r, nil
@@ -107,6 +131,9 @@ func (s *Server) newSnapshot(ctx context.Context, r snapshotRequest, volume stri
 	if a := v.Spec.Attachment; r.freeze && a != nil && !a.ReadOnly {
 		x.Labels[v1alpha1.LabelFreeze] = v1alpha1.NodeLabel(a.Node)
 		metav1.SetMetaDataAnnotation(&x.ObjectMeta, v1alpha1.AnnotationFreezeNode, a.Node)
+	}
+	if r.store != "" {
+		metav1.SetMetaDataAnnotation(&x.ObjectMeta, v1alpha1.AnnotationBackupSeries, r.store+"/"+backups.SeriesOf(&v))
 	}
 	return x, nil
 }
@@ -161,6 +188,9 @@ func (s *Server) DeleteSnapshot(ctx context.Context, q *csi.DeleteSnapshotReques
 	if q.GetSnapshotId() == "" {
 		return nil, invalid("a snapshot ID is required")
 	}
+	if backups.IsID(q.GetSnapshotId()) {
+		return &csi.DeleteSnapshotResponse{}, s.deleteBackup(ctx, q.GetSnapshotId())
+	}
 	x, err := s.snapshot(ctx, q.GetSnapshotId())
 	if status.Code(err) == codes.NotFound {
 		return &csi.DeleteSnapshotResponse{}, nil
@@ -191,7 +221,7 @@ func (s *Server) snapshot(ctx context.Context, id string) (*v1alpha1.Snapshot, e
 	return nil, status.Errorf(codes.NotFound, "snapshot %s does not exist", id)
 }
 
-// snapshots are all that were taken and not deleted, without those for clones.
+// snapshots are all that were taken and not deleted, without those for clones and backups.
 func (s *Server) snapshots(ctx context.Context) ([]v1alpha1.Snapshot, error) {
 	var all v1alpha1.SnapshotList
 	if err := s.opt.Client.List(ctx, &all); err != nil {
@@ -199,7 +229,7 @@ func (s *Server) snapshots(ctx context.Context) ([]v1alpha1.Snapshot, error) {
 	}
 	var out []v1alpha1.Snapshot
 	for _, x := range all.Items {
-		if x.Taken() && x.DeletionTimestamp == nil && x.Annotations[v1alpha1.AnnotationTemporary] == "" {
+		if x.Taken() && x.DeletionTimestamp == nil && x.Annotations[v1alpha1.AnnotationTemporary] == "" && !x.ForBackup() {
 			out = append(out, x)
 		}
 	}
@@ -211,33 +241,76 @@ func (s *Server) GetSnapshot(ctx context.Context, q *csi.GetSnapshotRequest) (*c
 	if q.GetSnapshotId() == "" {
 		return nil, invalid("a snapshot ID is required")
 	}
-	x, err := s.snapshot(ctx, q.GetSnapshotId())
+	x, err := s.describeSnapshot(ctx, q.GetSnapshotId())
 	if err != nil {
 		return nil, err
 	}
-	return &csi.GetSnapshotResponse{Snapshot: shown(x)}, nil
+	return &csi.GetSnapshotResponse{Snapshot: x}, nil
 }
 
-// ListSnapshots tells snapshots by name, in pages when asked so. What does not exist is an
-// empty list.
-func (s *Server) ListSnapshots(ctx context.Context, q *csi.ListSnapshotsRequest) (*csi.ListSnapshotsResponse, error) {
-	all, err := s.snapshots(ctx)
+func (s *Server) describeSnapshot(ctx context.Context, id string) (*csi.Snapshot, error) {
+	if backups.IsID(id) {
+		b, err := s.backup(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		return shownBackup(b), nil
+	}
+	x, err := s.snapshot(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	var wanted []v1alpha1.Snapshot
-	for _, x := range all {
-		if (q.GetSnapshotId() == "" || x.Handle() == q.GetSnapshotId()) && (q.GetSourceVolumeId() == "" || x.Spec.Volume == q.GetSourceVolumeId()) {
-			wanted = append(wanted, x)
-		}
+	return shown(x), nil
+}
+
+// ListSnapshots tells snapshots and backups by name, in pages when asked so. What does not exist
+// is an empty list.
+func (s *Server) ListSnapshots(ctx context.Context, q *csi.ListSnapshotsRequest) (*csi.ListSnapshotsResponse, error) {
+	all, err := s.selectSnapshots(ctx, q.GetSnapshotId())
+	if err != nil {
+		return nil, err
 	}
-	part, next, err := page(wanted, q, func(x v1alpha1.Snapshot) string { return x.Name })
+	if volume := q.GetSourceVolumeId(); volume != "" {
+		all = slices.DeleteFunc(all, func(x listedSnapshot) bool { return x.shown.GetSourceVolumeId() != volume })
+	}
+	part, next, err := page(all, q, func(x listedSnapshot) string { return x.name })
 	if err != nil {
 		return nil, err
 	}
 	r := &csi.ListSnapshotsResponse{NextToken: next}
-	for i := range part {
-		r.Entries = append(r.Entries, &csi.ListSnapshotsResponse_Entry{Snapshot: shown(&part[i])})
+	for _, x := range part {
+		r.Entries = append(r.Entries, &csi.ListSnapshotsResponse_Entry{Snapshot: x.shown})
 	}
 	return r, nil
+}
+
+// listedSnapshot is a Snapshot or a Backup, with the name of its object.
+type listedSnapshot struct {
+	name  string
+	shown *csi.Snapshot
+}
+
+// selectSnapshots returns the one with an ID, or all that this cluster has made.
+func (s *Server) selectSnapshots(ctx context.Context, id string) (all []listedSnapshot, err error) {
+	if id != "" {
+		x, err := s.describeSnapshot(ctx, id)
+		if status.Code(err) == codes.NotFound {
+			return nil, nil
+		}
+		return []listedSnapshot{{id, x}}, err
+	}
+	local, err := s.snapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range local {
+		all = append(all, listedSnapshot{local[i].Name, shown(&local[i])})
+	}
+	stored, err := s.listBackups(ctx)
+	for i := range stored {
+		if b := &stored[i]; !b.Imported() && b.Reason() != v1alpha1.ReasonAbandoned {
+			all = append(all, listedSnapshot{b.Name, shownBackup(b)})
+		}
+	}
+	return all, err
 }

@@ -111,6 +111,8 @@ spec:
             # At the default of 5 requests per second, a group of two snapshots takes six seconds.
             - --kube-api-qps=50
             - --kube-api-burst=100
+            # The sidecar asks this often, at least, whether a backup is uploaded.
+            - --retry-interval-max=1m
             # A BackupStore allows namespaces, so the driver must know that of a snapshot.
             - --extra-create-metadata
             - --feature-gates=CSIVolumeGroupSnapshot={{ if $groups }}true{{ else }}$(GROUP_SNAPSHOTS){{ end }}

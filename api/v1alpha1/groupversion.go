@@ -14,6 +14,7 @@ func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(GroupVersion, &StoragePool{}, &StoragePoolList{}, &Volume{}, &VolumeList{}, &Snapshot{}, &SnapshotList{},
 		&ProtectionPolicy{}, &ProtectionPolicyList{})
 	s.AddKnownTypes(GroupVersion, &BackupStore{}, &BackupStoreList{}, &Backup{}, &BackupList{})
+	s.AddKnownTypes(GroupVersion, &Replication{}, &ReplicationList{})
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 // SnapshotSpec names the source of a snapshot.
 // +kubebuilder:validation:XValidation:rule="has(self.group) == has(oldSelf.group) && (!has(self.group) || self.group == oldSelf.group)",message="the group of a snapshot cannot change"
+// +kubebuilder:validation:XValidation:rule="!has(self.pull) || has(oldSelf.pull) && self.pull == oldSelf.pull",message="pull cannot change"
 type SnapshotSpec struct {
 	// Name of the Volume.
 	// +kubebuilder:validation:MinLength=1
@@ -19,6 +20,10 @@ type SnapshotSpec struct {
 	// Group of snapshots of several volumes that are taken at the same point in time.
 	// +optional
 	Group *SnapshotGroup `json:"group,omitempty"`
+	// Point of a Replication that a standby volume gets before the snapshot is taken. Set by the
+	// operator.
+	// +optional
+	Pull *SnapshotPull `json:"pull,omitempty"`
 }
 
 // SnapshotGroup is the same in all snapshots of a group. They have its name in the label
@@ -85,6 +90,9 @@ type SnapshotStatus struct {
 	// Result of the comparison requested by the annotation cask.storage/compare.
 	// +optional
 	Difference *SnapshotDifference `json:"difference,omitempty"`
+	// Bytes that were fetched for spec.pull. Absent until the snapshot has that point.
+	// +optional
+	PulledBytes *int64 `json:"pulledBytes,omitempty"`
 	// Clones and restored volumes that still read data from the snapshot. It is dropped only
 	// after the last of them has copied everything. Written by the operator.
 	// +optional

@@ -50,6 +50,9 @@ func (v *Volume) Admit(ctx context.Context, hostNQN string) error {
 	if err != nil {
 		return fmt.Errorf("volume %s: cannot tell whether host %.*q may use it: %w", v.o.Volume, maxNQN, hostNQN, err)
 	}
+	if err := v.checkNotFenced(obj); err != nil {
+		return err
+	}
 	if obj.Spec.Frontend == v1alpha1.FrontendISCSI {
 		var ours bool
 		if hostNQN, ours = fromIQN(hostNQN); !ours {

@@ -60,6 +60,7 @@
 //	-------------------------------  -------------------------------------------
 //	has no finalizer                 nothing, until the operator has set it
 //	is new                           takes the snapshot and records it
+//	is new, and has spec.pull        overwrites a standby volume with a point first
 //	was restored without status      finds the snapshot by its handle, or asks for that
 //	has a recorded snapshot          nothing
 //	is deleted                       nothing, until the operator says releasing

@@ -337,6 +337,9 @@ var errMixed = errors.New("a rollback has left a mixture of old and new content"
 func (v *Volume) checkUnmixed() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if v.latest != nil && v.latest.Withheld() == v1alpha1.PhaseStandby {
+		return fmt.Errorf("volume %s: %w", v.o.Volume, errStandby)
+	}
 	if v.latest == nil || !v.latest.Mixed() {
 		return nil
 	}

@@ -100,6 +100,9 @@ func (v *Volume) snapshot(ctx context.Context, t target.Snapshotter, s *v1alpha1
 	if !slices.Contains(s.Finalizers, v1alpha1.FinalizerSnapshot) || s.Status.Released {
 		return nil
 	}
+	if s.Spec.Pull != nil && wanted(s) && !s.LostStatus() {
+		return v.pullSnapshot(ctx, t, s)
+	}
 	ctx, cancel := context.WithTimeout(ctx, snapshotTime)
 	defer cancel()
 	switch {
@@ -157,6 +160,8 @@ func reasonOf(err error) string {
 		return v1alpha1.ReasonTooManySnapshots
 	case errors.Is(err, errMixed):
 		return v1alpha1.ReasonMixedContent
+	case errors.Is(err, errStandby):
+		return v1alpha1.PhaseStandby
 	case errors.Is(err, errInterrupted):
 		return v1alpha1.ReasonGroupInterrupted
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, block.ErrFenced):

@@ -67,6 +67,7 @@ type Volume struct {
 	written   []volume.Record
 	published string // status.target.attachment, as this holder wrote it
 	publishes uint64 // writes of published so far
+	lastPull  lastPull
 }
 
 // New makes the connection; nothing is asked of the API server yet.
@@ -183,7 +184,7 @@ func (v *Volume) observe(obj *v1alpha1.Volume) error {
 	v.latest = obj.DeepCopy()
 	if before == nil || attachmentID(before) != attachmentID(obj) || !slices.Equal(before.Spec.Initiators, obj.Spec.Initiators) ||
 		!slices.Equal(before.Spec.Readers, obj.Spec.Readers) || before.RollingBack() != obj.RollingBack() ||
-		before.NotWholeReason() != obj.NotWholeReason() {
+		before.NotWholeReason() != obj.NotWholeReason() || before.Fenced() != obj.Fenced() {
 		v.tellLocked()
 	}
 	v.tellSettingsLocked(before, obj)

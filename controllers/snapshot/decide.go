@@ -54,6 +54,8 @@ func Decide(f Found) Plan {
 	checkVolume(f, s)
 	plan := Plan{Next: s}
 	switch {
+	case s.Labels[v1alpha1.LabelReplication] != "":
+		plan.Delete = f.Retired
 	case s.Annotations[v1alpha1.AnnotationTemporary] == "":
 	case len(f.Users) > 0:
 		plan.Delete = used && f.Retired

@@ -10,6 +10,8 @@
 //	a Volume is a copy of it         the Volume is listed in usedBy, until it has copied all
 //	it is temporary and not used     it is deleted
 //	... or its claim is gone         it is deleted, so that a linked clone copies
+//	a Replication's, and its claim   it is deleted, so that the Volume can go
+//	is gone
 //	it is deleted, and used          it stays until no Volume reads from it; see below
 //	it is deleted                    the target may drop the snapshot (releasing)
 //	... and the target has done so   the finalizer is removed

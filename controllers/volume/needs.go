@@ -50,6 +50,8 @@ func (p *pass) findUser() need {
 		return needNow("SleepOff", "spec.sleepAfter is not set")
 	case v.InUse():
 		return needNow("InUse", "it is attached to a node, or open to initiators")
+	case v.Labels[v1alpha1.LabelReplication] != "" && v.DeletionTimestamp == nil:
+		return needNow("Replication", "a Replication reads or writes it")
 	case err != nil:
 		return needNow("BadAnnotation", "annotation %s is not a time such as 2030-01-31T18:00:00Z; correct or remove it", v1alpha1.AnnotationAwakeUntil)
 	case !until.IsZero() && !p.passed(until, 0):

@@ -76,6 +76,9 @@ func (s *Server) nodeExists(ctx context.Context, name string) error {
 // being deleted: an attachment made before that has the operator keep them, and
 // both write only what has not changed since they read it.
 func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.VolumeAttachment) error {
+	if v.Fenced() || v.Withheld() != "" && v.Spec.Attachment == nil {
+		return status.Errorf(codes.FailedPrecondition, "volume %s cannot be attached to node %s: %s", v.Name, want.Node, v.WhyWithheld())
+	}
 	if have := v.Spec.Attachment; have != nil {
 		return attached(v.Name, *have, want)
 	}
@@ -153,12 +156,17 @@ func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1
 	way := publishcontext.Context{
 		Address: v.Status.Target.Address, NQN: publishcontext.VolumeNQN(v.Name), NSID: publishcontext.NSID,
 		Attachment: own.ID, ReadOnly: own.ReadOnly, UID: string(v.UID), Frontend: spokenTo(v), Authentication: proven(v),
-		Unused: unusedBefore(v), Copy: v.Spec.Source != nil || v.Status.Rollback != nil, // the file system can be smaller than the volume
+		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v),
 	}
 	if err := s.addKeys(ctx, v, own.Node, &way); err != nil {
 		return nil, err
 	}
 	return &csi.ControllerPublishVolumeResponse{PublishContext: way.Map()}, nil
+}
+
+// mayOutgrowFileSystem reports whether the content may come from a smaller volume.
+func mayOutgrowFileSystem(v *v1alpha1.Volume) bool {
+	return v.Spec.Source != nil || v.Status.Rollback != nil || v.Annotations[v1alpha1.AnnotationSite] != ""
 }
 
 // spokenTo is the frontend as nodes are told of it: nothing for NVMe/TCP, as

@@ -47,6 +47,9 @@ func (r Reader) Detached(ctx context.Context, node, volume string) (bool, error)
 	if _, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]; withdrawn || reads || v.Spec.Attachment != nil {
 		return false, nil
 	}
+	if v.Fenced() { // a Replication has withdrawn the attachment, and never gives it back
+		return true, nil
+	}
 	var n corev1.Node
 	if err := r.Client.Get(ctx, client.ObjectKey{Name: node}, &n); err != nil {
 		return false, fmt.Errorf("look up the volumes of node %s: %w", node, err)

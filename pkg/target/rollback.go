@@ -1,13 +1,10 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/replication"
@@ -112,15 +109,7 @@ func (t *Target) restoreSnapshot(ctx context.Context, from store.SnapshotInfo) e
 // for the calls in flight, so that none of their writes comes after an undo.
 func (t *Target) forChangedPieces(ctx context.Context, since store.SnapshotInfo, f func(block.Extent) error) error {
 	return volume.Lister(t.Changed).Each(ctx, store.Span{Since: since.Seq}, 0, func(changed block.Set) error {
-		pieces, running := errgroup.WithContext(ctx)
-		pieces.SetLimit(rollbackDepth)
-		for _, e := range changed {
-			for off := e.Off; off < e.End() && running.Err() == nil; off += replication.MaxData {
-				piece := block.Extent{Off: off, Len: min(replication.MaxData, e.End()-off)}
-				pieces.Go(func() error { return f(piece) }) // ends with ctx
-			}
-		}
-		return cmp.Or(pieces.Wait(), ctx.Err())
+		return forPieces(ctx, changed, f)
 	})
 }
 
@@ -141,10 +130,14 @@ func (t *Target) restorePiece(ctx context.Context, from store.SnapshotInfo, e bl
 	if err != nil {
 		return err
 	}
+	return t.writePiece(ctx, e, p)
+}
+
+func (t *Target) writePiece(ctx context.Context, e block.Extent, p []byte) error {
 	r := volume.Request{Op: block.OpWrite, Extent: e, Bufs: [][]byte{p}}
 	if replication.Zero(p) {
 		r.Op, r.Bufs = block.OpUnmap, nil
 	}
-	_, err = t.do(ctx, r)
+	_, err := t.do(ctx, r)
 	return err
 }

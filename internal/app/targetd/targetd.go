@@ -161,8 +161,8 @@ func (p process) serve(ctx context.Context, l net.Listener) error {
 	})
 	wg.Go(func() { p.serveProbes(ctx) }) // ends with ctx
 	if p.Cluster != nil {
-		wg.Go(func() { p.watchSettings(ctx) })                // ends with ctx
-		wg.Go(func() { p.Cluster.Snapshots(ctx, p.content) }) // ends with ctx
+		wg.Go(func() { p.watchSettings(ctx) })                             // ends with ctx
+		wg.Go(func() { p.Cluster.Snapshots(ctx, pullable{p.content, p}) }) // ends with ctx
 		if c, is := p.content.(*copied); is {
 			wg.Go(func() { c.run(ctx, p) }) // ends with ctx
 		}

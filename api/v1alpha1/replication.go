@@ -25,11 +25,12 @@ type ReplicationSpec struct {
 	// +kubebuilder:default="1m"
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s') && duration(self) <= duration('24h')",message="interval must be from 10s to 24h, such as 30s or 5m"
 	Interval *metav1.Duration `json:"interval,omitempty"`
-	// How long a point stays in the store. The newest one always stays.
+	// Number of points that stay in the store. Each can be restored like a backup.
 	// +optional
-	// +kubebuilder:default="1h"
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1m') && duration(self) <= duration('24h')",message="keep must be from 1m to 24h, such as 30m or 6h; use backups for older data"
-	Keep *metav1.Duration `json:"keep,omitempty"`
+	// +kubebuilder:default=30
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000
+	Keep int32 `json:"keep,omitempty"`
 	// Replication that began the series, as NAMESPACE/NAME, if that differs from this one's
 	// namespace and name. A primary in another namespace must list this one in shareWith.
 	// +optional
@@ -83,10 +84,10 @@ type ReplicationPoint struct {
 	// Number of the point in its series.
 	// +optional
 	Number int64 `json:"number,omitempty"`
-	// ID of the first point since the series last changed its owner, or was begun again.
+	// ID of the first point since the store was last empty, or lost points.
 	// +optional
-	Term string `json:"term,omitempty"`
-	// Site that published the point.
+	History string `json:"history,omitempty"`
+	// Site that owns the series.
 	// +optional
 	Owner string `json:"owner,omitempty"`
 	// When its snapshots were requested, by the clock of the primary.
@@ -139,7 +140,7 @@ const (
 
 // ReplicationTakeover is a promotion that a person has requested.
 type ReplicationTakeover struct {
-	// ID of the point that records it in the store.
+	// ID of the present attempt to record it in the store.
 	ID string `json:"id"`
 	// Site that the series is taken from. If another one has it, the promotion fails.
 	// +optional
@@ -202,10 +203,6 @@ type ReplicationStatus struct {
 	// Newest point that this site has seen in the store.
 	// +optional
 	Stored *ReplicationPoint `json:"stored,omitempty"`
-	// The terms before that of the stored point, newest first.
-	// +optional
-	// +listType=atomic
-	EarlierTerms []string `json:"earlierTerms,omitempty"`
 	// Newest point that this site has published or applied.
 	// +optional
 	Point *ReplicationRound `json:"point,omitempty"`
@@ -268,14 +265,6 @@ func (r *Replication) Interval() time.Duration {
 		return time.Minute
 	}
 	return r.Spec.Interval.Duration
-}
-
-// Keep is how long a point stays in the store.
-func (r *Replication) Keep() time.Duration {
-	if r.Spec.Keep == nil {
-		return time.Hour
-	}
-	return r.Spec.Keep.Duration
 }
 
 // Origin names the Replication that began the series, as NAMESPACE/NAME.

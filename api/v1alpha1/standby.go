@@ -23,6 +23,8 @@ const (
 	// AnnotationRound on a Snapshot has its ReplicationRound as JSON, for a Replication that has
 	// lost its status.
 	AnnotationRound = "cask.storage/round"
+	// AnnotationStandbyOf on a PersistentVolumeClaim names the Replication that has created it.
+	AnnotationStandbyOf = "cask.storage/standby-of"
 	// AnnotationRequest on a Replication has a ReplicationRequest as JSON.
 	AnnotationRequest = "cask.storage/request"
 )

@@ -39,6 +39,7 @@ spec:
           - storagepools.cask.storage
           - snapshots.cask.storage
           - protectionpolicies.cask.storage
+          - replications.cask.storage
           - backupstores.cask.storage
           - backups.cask.storage
   validations:

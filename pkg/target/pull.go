@@ -17,6 +17,9 @@ import (
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
+// pullDepth is the number of pieces in flight. Each may wait for an object store.
+const pullDepth = 16
+
 // Pull asks for a snapshot with the content of a point: a state of a volume elsewhere.
 type Pull struct {
 	Name    string // of the snapshot to take
@@ -110,13 +113,13 @@ func (p *pulling) findBase(ctx context.Context) error {
 func (p *pulling) write(ctx context.Context) error {
 	err := volume.Lister(p.t.Changed).Each(ctx, store.Span{Since: p.base.Seq}, p.Head, func(changed block.Set) error {
 		content := block.Extent{Off: p.Head, Len: p.t.Size() - p.Head}
-		return forPieces(ctx, changed.Within(content), func(e block.Extent) error { return p.undoPiece(ctx, e) })
+		return forPieces(ctx, changed.Within(content), rollbackDepth, func(e block.Extent) error { return p.undoPiece(ctx, e) })
 	})
 	if err != nil || p.Source == nil {
 		return err
 	}
 	return volume.Lister(p.Source.Changed).Each(ctx, store.Span{Since: p.Since, Snapshot: p.Point}, 0, func(changed block.Set) error {
-		return forPieces(ctx, changed.Within(block.Extent{Len: p.Size}), func(e block.Extent) error {
+		return forPieces(ctx, changed.Within(block.Extent{Len: p.Size}), pullDepth, func(e block.Extent) error {
 			return p.fetchPiece(ctx, block.Extent{Off: p.Head + e.Off, Len: e.Len})
 		})
 	})
@@ -143,9 +146,9 @@ func (p *pulling) fetchPiece(ctx context.Context, e block.Extent) error {
 }
 
 // forPieces calls f for the pieces of a set, until a call fails. It waits for the calls in flight.
-func forPieces(ctx context.Context, set block.Set, f func(block.Extent) error) error {
+func forPieces(ctx context.Context, set block.Set, depth int, f func(block.Extent) error) error {
 	pieces, running := errgroup.WithContext(ctx)
-	pieces.SetLimit(rollbackDepth)
+	pieces.SetLimit(depth)
 	for _, e := range set {
 		for off := e.Off; off < e.End() && running.Err() == nil; off += replication.MaxData {
 			piece := block.Extent{Off: off, Len: min(replication.MaxData, e.End()-off)}

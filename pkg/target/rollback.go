@@ -109,7 +109,7 @@ func (t *Target) restoreSnapshot(ctx context.Context, from store.SnapshotInfo) e
 // for the calls in flight, so that none of their writes comes after an undo.
 func (t *Target) forChangedPieces(ctx context.Context, since store.SnapshotInfo, f func(block.Extent) error) error {
 	return volume.Lister(t.Changed).Each(ctx, store.Span{Since: since.Seq}, 0, func(changed block.Set) error {
-		return forPieces(ctx, changed, f)
+		return forPieces(ctx, changed, rollbackDepth, f)
 	})
 }
 

@@ -35,11 +35,11 @@ func (c pullable) Pull(ctx context.Context, pull target.Pull) (target.Pulled, er
 		if err != nil {
 			return target.Pulled{}, err
 		}
-		reader := snapshotio.NewReader(snapshotio.Options{Address: pull.Address, Volume: c.p.Volume, Seq: pull.Point, Keys: keys, Log: c.p.Log})
+		reader := snapshotio.NewReader(snapshotio.Options{Address: pull.Address, Volume: c.p.Volume, Seq: pull.Point, Keys: keys, Log: c.p.Log, Remote: true})
 		defer reader.Close()
 		o.Source = patientSource{reader}
 	}
-	pulled, err := c.p.target.PullFrom(ctx, o)
+	pulled, err := c.p.target.PullFrom(snapshotio.InBackground(ctx), o) // the mover bounds its memory by these reads
 	pulled.Size -= min(pulled.Size, o.Head)
 	return pulled, err
 }

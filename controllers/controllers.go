@@ -66,6 +66,7 @@ func Cache(namespace string) cache.Options {
 		DefaultTransform: compactor.Transform, NewInformer: compactor.NewInformer,
 		ByObject: map[client.Object]cache.ByObject{
 			&v1alpha1.ProtectionPolicy{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
+			&v1alpha1.Replication{}:      {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
 			&corev1.Event{}:              {Field: fields.OneTermEqualSelector("reason", attachments.Reason)},
 
 			&corev1.PersistentVolumeClaim{}: autogrow.ClaimCache(),

@@ -83,6 +83,41 @@ spec:
                 - attempt
                 - members
                 type: object
+              pull:
+                description: |-
+                  Point of a Replication that a standby volume gets before the snapshot is taken. Set by the
+                  operator.
+                properties:
+                  address:
+                    description: |-
+                      Address at which the mover serves the point, as host:port. When empty, the volume gets the
+                      content of base.
+                    maxLength: 300
+                    type: string
+                  base:
+                    description: Name in the replicas of a snapshot that has an earlier
+                      point. Only differences are fetched.
+                    maxLength: 253
+                    type: string
+                  bytes:
+                    description: Size of the claim in that point.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  point:
+                    description: Number of the point.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  since:
+                    description: Number of the point that base has.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                required:
+                - bytes
+                - point
+                type: object
               volume:
                 description: Name of the Volume.
                 maxLength: 50
@@ -98,6 +133,8 @@ spec:
             - message: the group of a snapshot cannot change
               rule: has(self.group) == has(oldSelf.group) && (!has(self.group) ||
                 self.group == oldSelf.group)
+            - message: pull cannot change
+              rule: '!has(self.pull) || has(oldSelf.pull) && self.pull == oldSelf.pull'
           status:
             description: Observed state of the snapshot. Written by the target and
               the operator.
@@ -190,6 +227,11 @@ spec:
                   Whether the file system was frozen while the snapshot was taken. Written by its node,
                   a moment after the snapshot is ready.
                 type: boolean
+              pulledBytes:
+                description: Bytes that were fetched for spec.pull. Absent until the
+                  snapshot has that point.
+                format: int64
+                type: integer
               released:
                 description: Whether the volume no longer has the snapshot. Set by
                   the target while releasing.

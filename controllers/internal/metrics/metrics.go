@@ -102,6 +102,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	w.pods(pods.Items)
 	w.policies(policies.Items)
+	c.collectReplications(ctx, w)
 }
 
 // described are all metrics of a collector.

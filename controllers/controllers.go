@@ -18,6 +18,7 @@ import (
 	"github.com/cask-storage/cask/controllers/accounts"
 	"github.com/cask-storage/cask/controllers/internal/attachpods"
 	"github.com/cask-storage/cask/controllers/internal/autogrow"
+	"github.com/cask-storage/cask/controllers/internal/backup"
 	"github.com/cask-storage/cask/controllers/internal/balance"
 	"github.com/cask-storage/cask/controllers/internal/binding"
 	"github.com/cask-storage/cask/controllers/internal/compact"
@@ -83,6 +84,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&nodefailure.Reconciler{Client: c, API: api, Events: events, Grace: max(0, o.NodeFailureGrace), Namespace: o.Settings.Namespace},
 		&snapshot.Reconciler{Client: c, API: api},
 		&protection.Reconciler{Client: c, API: api, Events: events},
+		backup.Setup{Client: c, API: api, Events: events, Settings: o.Settings},
 		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
 		&binding.Reconciler{Client: c},

@@ -141,6 +141,11 @@ spec:
                       content.
                     format: int64
                     type: integer
+                  groupSize:
+                    description: Number of backups in its group, whose name is in
+                      the label cask.storage/group.
+                    format: int32
+                    type: integer
                   seq:
                     description: Sequence number of the snapshot in the history of
                       the volume.
@@ -253,15 +258,25 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               failures:
-                description: Number of movers in a row that have failed at the present
-                  task.
+                description: Number of attempts at the upload that have failed.
                 format: int32
                 type: integer
-              maintainedAt:
-                description: 'When the series was last maintained: expired backups
-                  removed, and locks renewed.'
+              lostBytes:
+                description: Bytes that no replica could read. The backup lacks them,
+                  and a restore reports them.
+                format: int64
+                type: integer
+              maintainAt:
+                description: |-
+                  When the series is maintained next: expired backups are removed, and locks renewed. The
+                  newest Backup of the series has it.
                 format: date-time
                 type: string
+              maintenanceFailures:
+                description: Number of attempts at that, or at a deletion, that have
+                  failed in a row.
+                format: int32
+                type: integer
               progressAt:
                 description: When the upload last made progress.
                 format: date-time
@@ -270,10 +285,6 @@ spec:
                 description: Bytes that the upload has read from the snapshot.
                 format: int64
                 type: integer
-              retryAt:
-                description: When the next mover starts after a failure.
-                format: date-time
-                type: string
               sentBytes:
                 description: Bytes that the upload has sent to the bucket.
                 format: int64
@@ -572,6 +583,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              probedAt:
+                description: |-
+                  When a mover last tried the bucket. That happens after each change of the spec, after a
+                  backup has failed, and until the store is ready.
+                format: date-time
+                type: string
             type: object
         required:
         - spec
@@ -3970,6 +3987,14 @@ rules:
 - apiGroups:
   - apiextensions.k8s.io
   resourceNames:
+  - backups.cask.storage
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
   - snapshots.cask.storage
   resources:
   - customresourcedefinitions
@@ -3986,16 +4011,21 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - backupstores
-  - protectionpolicies
+  - backups
+  - snapshots
   verbs:
+  - delete
   - get
   - list
+  - update
   - watch
 - apiGroups:
   - cask.storage
   resources:
+  - backups/finalizers
+  - backups/status
   - backupstores/finalizers
+  - backupstores/status
   - protectionpolicies/status
   - snapshots/status
   - storagepools/finalizers
@@ -4007,12 +4037,11 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - snapshots
+  - backupstores
+  - protectionpolicies
   verbs:
-  - delete
   - get
   - list
-  - update
   - watch
 - apiGroups:
   - cask.storage

@@ -17,6 +17,9 @@ const (
 // is uploaded there. The operator then deletes it.
 const AnnotationBackupSeries = "cask.storage/backup-series"
 
+// AnnotationUploading on such a Snapshot says that a mover reads it, which keeps its volume awake.
+const AnnotationUploading = "cask.storage/uploading"
+
 // ForBackup reports whether the snapshot exists only for an upload.
 func (s *Snapshot) ForBackup() bool { return s.Annotations[AnnotationBackupSeries] != "" }
 
@@ -67,6 +70,9 @@ type BackupSource struct {
 	Size resource.Quantity `json:"size"`
 	// When the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt"`
+	// Number of backups in its group, whose name is in the label cask.storage/group.
+	// +optional
+	GroupSize int32 `json:"groupSize,omitempty"`
 	// The claim of the volume at that time.
 	// +optional
 	Claim BackupClaim `json:"claim,omitzero"`
@@ -118,15 +124,19 @@ type BackupStatus struct {
 	// When the upload last made progress.
 	// +optional
 	ProgressAt *metav1.Time `json:"progressAt,omitempty"`
-	// Number of movers in a row that have failed at the present task.
+	// Bytes that no replica could read. The backup lacks them, and a restore reports them.
+	// +optional
+	LostBytes int64 `json:"lostBytes,omitempty"`
+	// Number of attempts at the upload that have failed.
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
-	// When the next mover starts after a failure.
+	// When the series is maintained next: expired backups are removed, and locks renewed. The
+	// newest Backup of the series has it.
 	// +optional
-	RetryAt *metav1.Time `json:"retryAt,omitempty"`
-	// When the series was last maintained: expired backups removed, and locks renewed.
+	MaintainAt *metav1.Time `json:"maintainAt,omitempty"`
+	// Number of attempts at that, or at a deletion, that have failed in a row.
 	// +optional
-	MaintainedAt *metav1.Time `json:"maintainedAt,omitempty"`
+	MaintenanceFailures int32 `json:"maintenanceFailures,omitempty"`
 	// How far the verification of the series is. The newest Backup of the series has it.
 	// +optional
 	Verification *SeriesVerification `json:"verification,omitempty"`
@@ -137,8 +147,8 @@ type BackupStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ConditionMaintained is present on a Backup, and False, while its deletion or the maintenance
-// of its series fails.
+// ConditionMaintained is present, and False, on the newest Backup of a series while deletions or
+// the maintenance of the series fail.
 const ConditionMaintained = "Maintained"
 
 // Reasons of a Backup's condition Ready. While an upload is retried, the reason names its failure.
@@ -146,7 +156,7 @@ const (
 	ReasonStored    = "Stored"    // True: the bucket has the backup
 	ReasonQueued    = "Queued"    // it waits for another mover to end
 	ReasonUploading = "Uploading" // a mover runs
-	ReasonAbandoned = "Abandoned" // final: the upload was given up, or an imported backup does not exist
+	ReasonAbandoned = "Abandoned" // final: the bucket lacks the backup, and there is no snapshot to upload
 	ReasonDeleted   = "Deleted"   // final: the bucket has recorded the deletion
 )
 

@@ -88,6 +88,10 @@ type BackupStoreSpec struct {
 
 // BackupStoreStatus is the observed state of a store. The operator writes it.
 type BackupStoreStatus struct {
+	// When a mover last tried the bucket. That happens after each change of the spec, after a
+	// backup has failed, and until the store is ready.
+	// +optional
+	ProbedAt *metav1.Time `json:"probedAt,omitempty"`
 	// Conditions of the store: Ready and ConditionalWrites.
 	// +listType=map
 	// +listMapKey=type

@@ -85,6 +85,9 @@ func (p *pass) findSnapshotWork() need {
 	if names := p.nameSnapshots(awaitsTarget); names != nil {
 		return needNow("Snapshot", "snapshot %s is taken or compared", slices.Min(names))
 	}
+	if names := p.nameSnapshots(isUploading); names != nil {
+		return needNow("Backup", "snapshot %s is uploaded", slices.Min(names))
+	}
 	return need{}
 }
 
@@ -103,6 +106,10 @@ func (p *pass) nameSnapshots(matches func(*v1alpha1.Snapshot) bool) (names []str
 		}
 	}
 	return names
+}
+
+func isUploading(x *v1alpha1.Snapshot) bool {
+	return x.DeletionTimestamp == nil && x.Annotations[v1alpha1.AnnotationUploading] != ""
 }
 
 // awaitsTarget reports whether a Snapshot asks the target to take or compare it (authority/kube).

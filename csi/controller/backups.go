@@ -151,8 +151,8 @@ func (s *Server) requestUpload(ctx context.Context, r snapshotRequest, x *v1alph
 	b.Finalizers = []string{v1alpha1.FinalizerBackup}
 	b.Spec.Source = &v1alpha1.BackupSource{Volume: x.Spec.Volume, Snapshot: x.Name, Epoch: x.Status.Epoch, Seq: x.Status.Seq,
 		Size: *x.Status.Size, TakenAt: takenAt, Claim: claim}
-	if group := x.Labels[v1alpha1.LabelGroup]; group != "" {
-		b.Labels[v1alpha1.LabelGroup] = group
+	if x.Spec.Group != nil {
+		b.Labels[v1alpha1.LabelGroup], b.Spec.Source.GroupSize = x.Labels[v1alpha1.LabelGroup], x.Spec.Group.Members
 	}
 	if err := s.createOrGetBackup(ctx, b); err != nil { // not final: the Snapshot exists
 		return nil, status.Error(codes.Unavailable, status.Convert(err).Message())

@@ -132,6 +132,11 @@ spec:
                       content.
                     format: int64
                     type: integer
+                  groupSize:
+                    description: Number of backups in its group, whose name is in
+                      the label cask.storage/group.
+                    format: int32
+                    type: integer
                   seq:
                     description: Sequence number of the snapshot in the history of
                       the volume.
@@ -244,15 +249,25 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               failures:
-                description: Number of movers in a row that have failed at the present
-                  task.
+                description: Number of attempts at the upload that have failed.
                 format: int32
                 type: integer
-              maintainedAt:
-                description: 'When the series was last maintained: expired backups
-                  removed, and locks renewed.'
+              lostBytes:
+                description: Bytes that no replica could read. The backup lacks them,
+                  and a restore reports them.
+                format: int64
+                type: integer
+              maintainAt:
+                description: |-
+                  When the series is maintained next: expired backups are removed, and locks renewed. The
+                  newest Backup of the series has it.
                 format: date-time
                 type: string
+              maintenanceFailures:
+                description: Number of attempts at that, or at a deletion, that have
+                  failed in a row.
+                format: int32
+                type: integer
               progressAt:
                 description: When the upload last made progress.
                 format: date-time
@@ -261,10 +276,6 @@ spec:
                 description: Bytes that the upload has read from the snapshot.
                 format: int64
                 type: integer
-              retryAt:
-                description: When the next mover starts after a failure.
-                format: date-time
-                type: string
               sentBytes:
                 description: Bytes that the upload has sent to the bucket.
                 format: int64

@@ -231,6 +231,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              probedAt:
+                description: |-
+                  When a mover last tried the bucket. That happens after each change of the spec, after a
+                  backup has failed, and until the store is ready.
+                format: date-time
+                type: string
             type: object
         required:
         - spec

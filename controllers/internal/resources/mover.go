@@ -38,6 +38,8 @@ type Mover struct {
 	Owner []metav1.OwnerReference
 	// Labels are added to those of every mover: its role, store and command.
 	Labels map[string]string
+	// Annotations are those of a MoverPod.
+	Annotations map[string]string
 
 	Command string
 	Task    any // becomes --task, as JSON
@@ -80,6 +82,7 @@ func (s Settings) MoverPod(m Mover) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: s.moverMeta(m), Spec: s.moverSpec(m)}
 	pod.Spec.RestartPolicy = corev1.RestartPolicyNever
 	pod.Annotations = map[string]string{AnnotationHash: hash(pod.Spec), "cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}
+	maps.Copy(pod.Annotations, m.Annotations)
 	return pod
 }
 

@@ -2,8 +2,8 @@ package backups
 
 import "github.com/cask-storage/cask/api/v1alpha1"
 
-// Origin says what a backup was taken from. The bucket has it as JSON with each point, so fields
-// can be added, and none can change.
+// Origin says what a backup was taken from. Movers get it as JSON, and the bucket has Claim and
+// Spec with each point. So fields can be added, and none can change.
 type Origin struct {
 	Claim  v1alpha1.BackupClaim `json:"claim,omitzero"`
 	Volume string               `json:"volume"`

@@ -57,6 +57,7 @@ const (
 	ReasonDenied      = "AccessDenied"     // the service refuses the credentials
 	ReasonUnavailable = "StoreUnavailable" // no answer, or no such bucket
 	ReasonFull        = "StoreFull"
+	ReasonKey         = "KeyMismatch" // no key of the mover opens the series
 	ReasonNotFound    = "NotFound"    // the bucket lacks the series or the point
 	ReasonInterrupted = "Interrupted" // the pod was told to stop
 	ReasonFailed      = "MoverFailed" // anything else

@@ -56,6 +56,14 @@ rules:
 - apiGroups:
   - apiextensions.k8s.io
   resourceNames:
+  - backups.cask.storage
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
   - snapshots.cask.storage
   resources:
   - customresourcedefinitions
@@ -72,16 +80,21 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - backupstores
-  - protectionpolicies
+  - backups
+  - snapshots
   verbs:
+  - delete
   - get
   - list
+  - update
   - watch
 - apiGroups:
   - cask.storage
   resources:
+  - backups/finalizers
+  - backups/status
   - backupstores/finalizers
+  - backupstores/status
   - protectionpolicies/status
   - snapshots/status
   - storagepools/finalizers
@@ -93,12 +106,11 @@ rules:
 - apiGroups:
   - cask.storage
   resources:
-  - snapshots
+  - backupstores
+  - protectionpolicies
   verbs:
-  - delete
   - get
   - list
-  - update
   - watch
 - apiGroups:
   - cask.storage

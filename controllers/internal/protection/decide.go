@@ -37,6 +37,11 @@ type snapshot struct {
 	at      time.Time
 	ready   bool
 	problem string
+
+	uid, class string
+	inStore    bool // it is a backup, and takes no space in a pool
+	uploading  bool // its upload is worth waiting for
+	incomplete bool // it lacks blocks that no replica could read
 }
 
 // state is everything that a decision depends on.
@@ -110,7 +115,7 @@ func (p *pass) buildClaimStatus(c claim, whyNot string) v1alpha1.ProtectedClaim 
 }
 
 func (p *pass) lastGood(claim string) *snapshot {
-	if i := slices.IndexFunc(p.snapshots, func(x snapshot) bool { return x.ready && slices.Contains(x.claims, claim) }); i >= 0 {
+	if i := slices.IndexFunc(p.snapshots, func(x snapshot) bool { return x.ready && !x.incomplete && slices.Contains(x.claims, claim) }); i >= 0 {
 		return &p.snapshots[i]
 	}
 	return nil
@@ -118,7 +123,10 @@ func (p *pass) lastGood(claim string) *snapshot {
 
 // isSuperseded reports whether every claim of a good snapshot has a newer one.
 func (p *pass) isSuperseded(x snapshot) bool {
-	return x.ready && !slices.ContainsFunc(x.claims, func(c string) bool { return p.lastGood(c).name == x.name })
+	return x.ready && !slices.ContainsFunc(x.claims, func(c string) bool {
+		last := p.lastGood(c)
+		return last == nil || last.name == x.name
+	})
 }
 
 func (p *pass) protectClaims() {
@@ -139,6 +147,9 @@ func (p *pass) protectClaims() {
 
 func (p *pass) planSeries(claims []claim, shots []snapshot) {
 	next, whyNot := p.requestIfDue(claims, shots)
+	if whyNot == "" && len(shots) > 0 && shots[0].incomplete {
+		whyNot = shots[0].name + " lacks blocks that no replica could read; repair the volume"
+	}
 	good := slices.DeleteFunc(slices.Clone(shots), func(x snapshot) bool { return !x.ready })
 	kept := p.schedule.selectRetained(good, p.policy.Spec.Keep)
 	for _, x := range good {
@@ -200,7 +211,7 @@ func (p *pass) requestIfDue(claims []claim, shots []snapshot) (next time.Time, w
 		if age < pollInterval {
 			p.requeueAfter = min(p.requeueAfter, pendingPollInterval)
 		}
-		if age < readyTimeout {
+		if age < readyTimeout || last.uploading {
 			return next, whyNot
 		}
 		p.delete = append(p.delete, last.name)
@@ -219,7 +230,7 @@ func (p *pass) requestIfDue(claims []claim, shots []snapshot) (next time.Time, w
 func (p *pass) freePoolSpace() {
 	short := map[string]string{}
 	for _, c := range p.claims {
-		if c.short != "" {
+		if c.short != "" && !p.keepsOnlyBackups(c.name) {
 			short[c.name] = c.short
 			p.addCondition(v1alpha1.ConditionEnoughSpace, metav1.ConditionFalse, "PoolShort", c.short+" runs short of space, so older snapshots are deleted early; add space")
 		}
@@ -230,7 +241,7 @@ func (p *pass) freePoolSpace() {
 	}
 	for _, x := range slices.Backward(p.snapshots) {
 		i := slices.IndexFunc(x.claims, func(c string) bool { return short[c] != "" })
-		if i >= 0 && p.isSuperseded(x) && !slices.Contains(p.delete, x.name) {
+		if i >= 0 && !x.inStore && p.isSuperseded(x) && !slices.Contains(p.delete, x.name) {
 			p.delete, p.status.LastEarlyDeletion = append(p.delete, x.name), &metav1.Time{Time: p.now}
 			p.early = fmt.Sprintf("snapshot %s is deleted early: %s runs short of space", x.name, short[x.claims[i]])
 			return

@@ -9,9 +9,11 @@
 //	--------------------------------------  -----------------------------------------------
 //	a scheduled time has passed             one snapshot is requested, however many have passed
 //	... and the last one is not ready       it gets 15 minutes; then it is replaced
+//	... and that is a backup being uploaded it is replaced only after a day of trouble without progress
 //	... and the volumes sleep, unchanged    none is requested, and the claims are not late
 //	no rule keeps a good snapshot           it is deleted; those that are not ready never count
 //	an overcommitted pool runs short        the policy's oldest one there goes, one each minute
+//	... and that is a backup                it stays: it takes no space there
 //	it is the last good one of a volume     it always stays
 //
 // Concurrency: one pass for each policy at a time, by controller-runtime.

@@ -70,6 +70,8 @@ func (r *Reconciler) listSnapshots(ctx context.Context, p *v1alpha1.ProtectionPo
 		if volumes := o.GetAnnotations()[annotationVolumes]; volumes != "" {
 			x.volumes = strings.Split(volumes, ",")
 		}
+		x.uid = string(o.GetUID())
+		x.class, _, _ = unstructured.NestedString(o.Object, "spec", strings.Replace(kind.Kind, "V", "v", 1)+"ClassName")
 		x.ready, _, _ = unstructured.NestedBool(o.Object, "status", "readyToUse")
 		x.problem, _, _ = unstructured.NestedString(o.Object, "status", "error", "message")
 		if x.ready { // a restored one gets as much time to become ready as a new one

@@ -9,10 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -27,6 +29,9 @@ type Reconciler struct {
 // SetupWithManager registers the reconciler.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(mgr).Named("protection").
+		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
+			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Backup{}, indexRequest, requestOf) // before the first pass
+		})).
 		For(&v1alpha1.ProtectionPolicy{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).Complete(r)
 }
 
@@ -39,6 +44,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	f := state{now: time.Now(), policy: policy}
 	if f.claims, f.problem = r.listClaims(ctx, policy, f.now); f.problem == nil {
 		f.snapshots, f.problem = r.listSnapshots(ctx, policy)
+	}
+	if f.problem == nil {
+		f.problem = r.findBackups(ctx, &f)
 	}
 	todo := decide(f)
 	r.createSnapshots(ctx, f, &todo)

@@ -250,6 +250,9 @@ func (a adoption) reportUnlisted() {
 // without a source: only its own data says whether it still needs one, and the Snapshot of a
 // finished clone is often deleted. If it does, reads of the missing parts wait.
 func (p *pass) recoverSource() bool {
+	if p.Volume.Spec.Source.FromBackup() {
+		return restore{p}.recordSource()
+	}
 	have, x := p.want.Source, p.Source.Snapshot
 	if p.Volume.Spec.Source == nil || have == nil || have.Seq != 0 {
 		return p.source()

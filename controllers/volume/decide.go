@@ -98,6 +98,7 @@ func (p *pass) decide() error {
 	if !p.recoverReplicas() || p.removeAbandoned() || !p.recoverSource() {
 		return nil
 	}
+	p.checkAcceptedLoss()
 	p.checkCHAPSecret()
 	p.reconcileNodeKeys()
 	p.reviewSleepingReplicas()
@@ -229,6 +230,7 @@ func (p *pass) reconcileObjects() error {
 	p.reconcileServices()
 	p.reportRefusedService()
 	p.reportReachable()
+	restore{p}.reconcileService()
 	keyed := p.reconcilePeerKey()
 	if p.want.Target.Address == "" || slices.ContainsFunc(p.want.Replicas, p.votesWithoutAddress) {
 		return nil
@@ -240,6 +242,7 @@ func (p *pass) reconcileObjects() error {
 	p.tearDownLeftReplicas()
 	p.removeLeftovers()
 	if keyed {
+		restore{p}.reconcileMover()
 		p.reconcileDeployments()
 		p.readmitReplicas()
 		p.stopReadmittedReplicas()

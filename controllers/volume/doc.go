@@ -96,7 +96,7 @@ package volume
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes/status,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes/finalizers,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=storagepools,verbs=get;list;watch
-// +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch
+// +kubebuilder:rbac:groups=cask.storage,resources=snapshots;backupstores,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list
 // +kubebuilder:rbac:groups=networking.k8s.io,resources=servicecidrs;ipaddresses,verbs=list

@@ -39,6 +39,9 @@ func (g gatherer) readByName(ctx context.Context, s *State) error {
 	for _, r := range s.Volume.Status.Replicas {
 		names = append(names, resources.ReplicaName(s.Volume.Name, r.ID))
 	}
+	if s.Volume.Spec.Source.FromBackup() {
+		names = append(names, resources.RestoreName(s.Volume.Name))
+	}
 	var failed error
 	read := func(name string, into client.Object) bool {
 		err := g.cache.Get(ctx, client.ObjectKey{Namespace: g.namespace, Name: name}, into)

@@ -45,7 +45,7 @@ func (g gatherer) readNeighbors(ctx context.Context, s *State) error {
 // sourceOfCopy is the Volume that a copy reads from, and which it therefore keeps awake.
 func sourceOfCopy(_ context.Context, o client.Object) []reconcile.Request {
 	v, ok := o.(*v1alpha1.Volume)
-	if !ok || !v.Copying() || v.Status.Source == nil {
+	if !ok || !v.Copying() || v.Status.Source == nil || v.Spec.Source.FromBackup() {
 		return nil
 	}
 	return []reconcile.Request{{NamespacedName: client.ObjectKey{Name: v.Status.Source.Volume}}}

@@ -53,9 +53,7 @@ func (p *pass) reconcilePeerKey() bool {
 	secret, old := p.Peers.Secret, p.findObjectWithoutKey()
 	if secret == nil {
 		made := p.settings.PeerSecret(p.Volume, p.Peers.Fresh)
-		if p.Source.Key != "" {
-			made.Data[peer.SourceFile] = []byte(p.Source.Key)
-		}
+		p.addSourceKeys(made)
 		if old == "" {
 			requireKey(made)
 		}

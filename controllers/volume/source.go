@@ -1,14 +1,17 @@
 package volume
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -21,11 +24,16 @@ type Source struct {
 	Snapshot *v1alpha1.Snapshot // nil: it does not exist
 	Address  string             // of the server of its snapshots; empty: there is none yet
 	Key      string             // which reads them
+	// Store has the source if that is a backup; nil: it does not exist.
+	Store *v1alpha1.BackupStore
 }
 
 func (g gatherer) readSource(ctx context.Context, s *State) error {
 	if !s.Volume.Copying() {
 		return nil
+	}
+	if s.Volume.RestoresFrom() != "" {
+		return g.readBackupStore(ctx, s)
 	}
 	var name string
 	if known := s.Volume.Status.Source; known != nil {
@@ -107,13 +115,28 @@ func (p *pass) source() bool {
 // updateSourceKey puts the present key of the source into the copy's Secret.
 func (p *pass) updateSourceKey() {
 	have := p.Peers.Secret
-	if have == nil || p.Source.Key == "" || p.peerSecretWrong(have) != "" {
-		return
-	}
-	if string(have.Data[peer.SourceFile]) == p.Source.Key {
+	if have == nil || p.peerSecretWrong(have) != "" {
 		return
 	}
 	next := have.DeepCopy()
-	next.Data[peer.SourceFile] = []byte(p.Source.Key)
-	p.plan.Update = append(p.plan.Update, next)
+	if p.addSourceKeys(next); !maps.EqualFunc(next.Data, have.Data, bytes.Equal) {
+		p.plan.Update = append(p.plan.Update, next)
+	}
+}
+
+// addSourceKeys puts what reads the source into the volume's Secret, which has a valid key.
+func (p *pass) addSourceKeys(secret *corev1.Secret) {
+	if p.Source.Key != "" {
+		secret.Data[peer.SourceFile] = []byte(p.Source.Key)
+	}
+	if p.Volume.RestoresFrom() != "" {
+		addMoverKeys(secret)
+	}
+}
+
+// checkAcceptedLoss tells of an annotation that the target ignores, while the volume needs it.
+func (p *pass) checkAcceptedLoss() {
+	if _, err := p.Volume.AcceptedLoss(); err != nil && meta.IsStatusConditionFalse(p.want.Conditions, v1alpha1.ConditionSource) {
+		p.plan.Events = append(p.plan.Events, Event{Warning: true, Reason: "BadAnnotation", Message: err.Error()})
+	}
 }

@@ -15,6 +15,8 @@
 // A copy asks in the same way, with replication.FlagAllocated, where the snapshot has data. It
 // trusts only an answer that has the flag too.
 //
+// A mover serves a backup in the same way. While it cannot, the text of Done is a Refusal.
+//
 // # Concurrency
 //
 // Server.Serve owns its goroutines. A Reader may be used from any goroutine, and has none.

@@ -28,8 +28,8 @@ const (
 
 // The same for a Server that reads from an object store.
 const (
-	remoteAtOnce  = 48              // so that hosts have connections besides those of the copy
-	remotePatient = 5 * time.Minute // a slow link must not make every read fail
+	remoteAtOnce = 48               // so that hosts have connections besides those of the copy
+	mostPatient  = 16 * time.Minute // patience doubles up to this, or on a slow link no read would end
 )
 
 // Reader reads one snapshot of another volume. It is an origin.SparseSource.
@@ -38,7 +38,6 @@ type Reader struct {
 	log     *slog.Logger
 	slots   chan struct{}
 	remote  bool
-	patient time.Duration
 	stalls  stalls
 
 	mu   sync.Mutex
@@ -67,9 +66,9 @@ type Location struct {
 
 // NewReader makes a Reader. Nothing is connected before the first read.
 func NewReader(o Options) *Reader {
-	r := &Reader{keys: o.Keys, log: o.Log, at: Location{o.Address, o.Volume, o.Seq}, slots: make(chan struct{}, atOnce), patient: patient}
+	r := &Reader{keys: o.Keys, log: o.Log, at: Location{o.Address, o.Volume, o.Seq}, slots: make(chan struct{}, atOnce)}
 	if o.Remote {
-		r.remote, r.slots, r.patient = true, make(chan struct{}, remoteAtOnce), remotePatient
+		r.remote, r.slots = true, make(chan struct{}, remoteAtOnce)
 	}
 	return r
 }
@@ -78,7 +77,14 @@ func NewReader(o Options) *Reader {
 // The error is of class volume.ErrNoSnapshot when the snapshot is gone, and of class
 // block.ErrMedium when no replica can read it there.
 func (r *Reader) ReadAt(ctx context.Context, p []byte, off uint64) error {
-	return r.retry(ctx, func() error { return r.read(ctx, p, off) })
+	q := request{p, off, patient}
+	return r.retry(ctx, func() error {
+		err := r.read(ctx, q)
+		if r.remote && errors.Is(err, context.DeadlineExceeded) {
+			q.patience = min(2*q.patience, mostPatient)
+		}
+		return err
+	})
 }
 
 // Allocated implements origin.SparseSource. It retries like ReadAt. If the other volume has no
@@ -185,8 +191,15 @@ func (r *Reader) complain(err error) {
 	}
 }
 
+// request is one attempt to fill p.
+type request struct {
+	p        []byte
+	off      uint64
+	patience time.Duration
+}
+
 // read asks on an idle connection. If that fails, it asks again on a new one.
-func (r *Reader) read(ctx context.Context, p []byte, off uint64) error {
+func (r *Reader) read(ctx context.Context, q request) error {
 	select {
 	case r.slots <- struct{}{}:
 		defer func() { <-r.slots }()
@@ -194,7 +207,7 @@ func (r *Reader) read(ctx context.Context, p []byte, off uint64) error {
 		return ctx.Err()
 	}
 	if c := r.take(); c != nil {
-		if err := r.ask(ctx, c, p, off); err == nil || errors.Is(err, errRefused) {
+		if err := r.ask(ctx, c, q); err == nil || errors.Is(err, errRefused) {
 			return err
 		}
 	}
@@ -202,7 +215,7 @@ func (r *Reader) read(ctx context.Context, p []byte, off uint64) error {
 	if err != nil {
 		return err
 	}
-	return r.ask(ctx, c, p, off)
+	return r.ask(ctx, c, q)
 }
 
 func (r *Reader) dial(ctx context.Context) (*peer.Conn, error) {
@@ -254,18 +267,18 @@ func (r *Reader) take() *peer.Conn {
 var errRefused = errors.New("snapshot not read")
 
 // ask sends a request, and keeps the connection when it is answered.
-func (r *Reader) ask(ctx context.Context, c *peer.Conn, p []byte, off uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, r.patient)
+func (r *Reader) ask(ctx context.Context, c *peer.Conn, q request) error {
+	ctx, cancel := context.WithTimeout(ctx, q.patience)
 	defer cancel()
 	m, err := exchange(ctx, c, replication.Message{Type: replication.Read, Flags: readFlags(ctx), Base: r.Location().Seq,
-		Extent: block.Extent{Off: off, Len: uint64(len(p))}})
+		Extent: block.Extent{Off: q.off, Len: uint64(len(q.p))}})
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
 	r.idle = append(r.idle, c)
 	r.mu.Unlock()
-	return r.put(m, p)
+	return r.put(m, q.p)
 }
 
 // put takes an answer into p.
@@ -291,7 +304,7 @@ func (r *Reader) refused(m replication.Message) error {
 		return fmt.Errorf("%w: %s: %w", errRefused, m.Text, block.ErrMedium)
 	}
 	if r.remote && m.Text != "" {
-		return fmt.Errorf("%w: %w", errRefused, Refusal(m.Text))
+		return fmt.Errorf("%w: %w", errRefused, parseRefusal(m.Text))
 	}
 	return fmt.Errorf("%w: %v", errRefused, &m)
 }

@@ -1,14 +1,29 @@
 package snapshotio
 
 import (
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 )
 
-// Refusal is why a mover cannot answer now, in words for people.
-type Refusal string
+// Refusal is why a mover cannot answer now. If a Server's function returns one, unwrapped, a remote
+// Reader's error has it too.
+type Refusal struct {
+	Reason  string // of a target.SourceHealth; may be empty
+	Message string // for people
+}
 
-func (r Refusal) Error() string { return string(r) }
+func (r Refusal) Error() string { return strings.TrimPrefix(r.Reason+": "+r.Message, ": ") }
+
+var refusalText = regexp.MustCompile(`(?s)^(Source[A-Za-z]{1,40}): (.*)$`)
+
+func parseRefusal(text string) Refusal {
+	if parts := refusalText.FindStringSubmatch(text); parts != nil {
+		return Refusal{Reason: parts[1], Message: parts[2]}
+	}
+	return Refusal{Message: text}
+}
 
 // stall is a call of a Reader.
 type stall struct{ since time.Time }

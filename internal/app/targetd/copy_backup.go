@@ -1,6 +1,7 @@
 package targetd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,8 +51,8 @@ func (c *copied) backupHealth(probe error) target.SourceHealth {
 		return target.SourceHealth{Reason: target.ReasonSourceGone, Message: fmt.Sprintf(
 			"%s is not in its store, so reads of what is not copied fail; check the BackupStore's bucket and prefix, or choose another one with `kubectl cask backups`", c.from.Backup)}
 	case errors.As(probe, &why), probe == nil && errors.As(c.source.Stalled(stalledFor), &why):
-		return target.SourceHealth{Reason: target.ReasonSourceUnreachable, Message: fmt.Sprintf(
-			"%s cannot be read, so reads of what is not copied wait: %s", c.from.Backup, why)}
+		return target.SourceHealth{Reason: cmp.Or(why.Reason, target.ReasonSourceUnreachable), Message: fmt.Sprintf(
+			"%s cannot be read, so reads of what is not copied wait: %s", c.from.Backup, why.Message)}
 	case probe != nil:
 		return target.SourceHealth{Reason: target.ReasonSourceUnreachable, Message: fmt.Sprintf(
 			"no mover serves %s at %s, so reads of what is not copied wait; see the Volume's condition PodsReady", c.from.Backup, c.source.Location().Address)}

@@ -122,6 +122,9 @@ func (s *Server) CreateVolume(ctx context.Context, q *csi.CreateVolumeRequest) (
 	if v, err = s.placed(ctx, w); err != nil {
 		return nil, err
 	}
+	if err := s.awaitBackupOpened(ctx, w, v); err != nil {
+		return nil, err
+	}
 	return &csi.CreateVolumeResponse{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Spec.Size.Value(), ContentSource: q.GetVolumeContentSource(),
 		AccessibleTopology: topologyOf(v)}}, nil
 }

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/backups"
 )
 
 // clonePrefix begins the name of the Snapshot that a clone of a volume is made from. The name
@@ -23,6 +24,8 @@ func (s *Server) source(ctx context.Context, q *csi.CreateVolumeRequest, w *want
 	switch from := q.GetVolumeContentSource(); {
 	case from == nil:
 		return nil
+	case backups.IsID(from.GetSnapshot().GetSnapshotId()):
+		return s.sourceFromBackup(ctx, from.GetSnapshot().GetSnapshotId(), w)
 	case from.GetSnapshot().GetSnapshotId() != "":
 		x, err = s.snapshot(ctx, from.GetSnapshot().GetSnapshotId())
 	case from.GetVolume().GetVolumeId() != "":
@@ -38,14 +41,19 @@ func (s *Server) source(ctx context.Context, q *csi.CreateVolumeRequest, w *want
 	if err != nil {
 		return err
 	}
-	size := x.Status.Size.Value()
+	return w.setSource(v1alpha1.VolumeSource{Snapshot: x.Name, Size: *x.Status.Size})
+}
+
+// setSource refuses a source that does not fit into the volume.
+func (w *wanted) setSource(source v1alpha1.VolumeSource) error {
+	size := source.Size.Value()
 	if w.required == 0 && w.size < size {
 		w.size = size
 	}
 	if w.size < size || w.limit > 0 && w.limit < size {
 		return status.Errorf(codes.OutOfRange, "volume %s: its source has %s; request at least that, not %s", w.csiName, inMi(size), inMi(min(w.size, max(w.limit, w.required))))
 	}
-	w.spec.Source = &v1alpha1.VolumeSource{Snapshot: x.Name, Size: *x.Status.Size}
+	w.spec.Source = &source
 	return nil
 }
 

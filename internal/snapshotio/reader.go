@@ -34,11 +34,11 @@ const (
 
 // Reader reads one snapshot of another volume. It is an origin.SparseSource.
 type Reader struct {
-	keys    peer.Keys
-	log     *slog.Logger
-	slots   chan struct{}
-	remote  bool
-	stalls  stalls
+	keys   peer.Keys
+	log    *slog.Logger
+	slots  chan struct{}
+	remote bool
+	stalls stalls
 
 	mu   sync.Mutex
 	at   Location

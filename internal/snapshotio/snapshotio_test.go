@@ -129,7 +129,7 @@ func TestManyCopies(t *testing.T) {
 	defer stop()
 	keys, err := peer.SnapshotsOf([]byte(key))
 	for n := 0; n < 10*atOnce && err == nil; n++ {
-		err = reader(t, addr, keys, 7).read(t.Context(), make([]byte, 512), 0)
+		err = reader(t, addr, keys, 7).read(t.Context(), request{make([]byte, 512), 0, patient})
 	}
 	if err != nil {
 		t.Error(err)

@@ -24,6 +24,7 @@ type Bucket interface {
 	// List returns one page of the objects whose keys begin with a prefix, in the byte order of their keys.
 	List(ctx context.Context, options ListOptions) (Page, error)
 	// Delete removes an object. An absent object is no error. A locked one stays, and gives [ErrLocked].
+	// Do not use the key again: with versioning, some stores count it as taken.
 	Delete(ctx context.Context, key string) error
 	// Retain locks an object until at least that time. It never shortens a lock.
 	Retain(ctx context.Context, key string, until time.Time) error
@@ -31,8 +32,8 @@ type Bucket interface {
 
 // PutOptions are the conditions of a write.
 type PutOptions struct {
-	// IfAbsent makes Put fail with [ErrExists] if the key is taken. If the answer to an attempt is lost, Put reads the
-	// object and succeeds if it has the same bytes. So competing writers must write different bytes.
+	// IfAbsent makes Put fail with [ErrExists] if the key has other bytes. With the same bytes it succeeds, for they may
+	// be from an attempt whose answer was lost. So competing writers must write different bytes.
 	//
 	// Some stores refuse the condition ([ErrNoConditionalWrites]), and some ignore it: see [Probe].
 	//

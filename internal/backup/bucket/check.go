@@ -9,13 +9,13 @@ import (
 
 const maxKeyLength = 512 // the prefix has as much, and S3 allows 1024
 
-var keyPattern = regexp.MustCompile(`^[\w=@+-][\w.=@+-]{0,199}(/[\w=@+-][\w.=@+-]{0,199})*$`)
+var keyPattern = regexp.MustCompile(`^[\w=+-][\w.=+-]{0,199}(/[\w=+-][\w.=+-]{0,199})*$`)
 
-// CheckKey accepts names with slashes between them. A name has up to 200 letters, digits and characters of "_.=@+-",
+// CheckKey accepts names with slashes between them. A name has up to 200 letters, digits and characters of "_.=+-",
 // and does not begin with a dot. Some stores keep objects as files, so a key must not be the directory of another key.
 func CheckKey(key string) error {
 	if len(key) > maxKeyLength || !keyPattern.MatchString(key) {
-		return fmt.Errorf("%w: key %.100q: use up to %d letters, digits and characters of _.=@+-, with single slashes between names",
+		return fmt.Errorf("%w: key %.100q: use up to %d letters, digits and characters of _.=+-, with single slashes between names",
 			ErrInvalid, key, maxKeyLength)
 	}
 	return nil

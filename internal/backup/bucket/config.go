@@ -1,11 +1,17 @@
 package bucket
 
-import "time"
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
 
 // Config says where a bucket is and how to use it. Its texts may be as people paste them.
 type Config struct {
 	// Endpoint is a host or a URL. Without a scheme it is HTTPS. A path names the bucket and the prefix.
-	// Empty means Amazon S3.
 	Endpoint string
 	// Bucket is a name, or s3://name/prefix. It may be empty if Endpoint names it.
 	Bucket string
@@ -58,3 +64,47 @@ const (
 	SecretAccessKey    = "AWS_SECRET_ACCESS_KEY"
 	SecretSessionToken = "AWS_SESSION_TOKEN" // optional
 )
+
+// CredentialsFrom reads the entries of a Secret.
+func CredentialsFrom(secret map[string][]byte) (Credentials, error) {
+	c, err := Credentials{string(secret[SecretAccessKeyID]), string(secret[SecretAccessKey]), string(secret[SecretSessionToken])}.clean()
+	if err != nil {
+		return Credentials{}, fmt.Errorf("%w (the Secret has the entries %q)", err, slices.Sorted(maps.Keys(secret)))
+	}
+	return c, nil
+}
+
+func (c Credentials) clean() (Credentials, error) {
+	for _, field := range []struct {
+		name  string
+		value *string
+	}{{SecretAccessKeyID, &c.AccessKeyID}, {SecretAccessKey, &c.SecretAccessKey}, {SecretSessionToken, &c.SessionToken}} {
+		*field.value = trimPasted(strings.TrimPrefix(trimPasted(*field.value), field.name+"="))
+		if *field.value == "" && field.name != SecretSessionToken {
+			return Credentials{}, fmt.Errorf("%w: the credentials lack %s", ErrInvalid, field.name)
+		}
+		if strings.ContainsFunc(*field.value, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) {
+			return Credentials{}, fmt.Errorf("%w: %s has several lines or is not text; store only the key itself", ErrInvalid, field.name)
+		}
+	}
+	return c, nil
+}
+
+// hideIn removes the keys from a text of the store, which may quote the request.
+func (c Credentials) hideIn(text string) string {
+	for _, key := range []string{c.SessionToken, c.SecretAccessKey, c.AccessKeyID} {
+		if key != "" {
+			text = strings.ReplaceAll(text, key, c.String())
+		}
+	}
+	return text
+}
+
+// trimPasted removes spaces, line ends, a byte order mark and a pair of quotes around a value.
+func trimPasted(text string) string {
+	text = strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
+	if last := len(text) - 1; last > 0 && text[0] == text[last] && (text[0] == '"' || text[0] == '\'') {
+		return strings.TrimSpace(text[1:last])
+	}
+	return text
+}

@@ -3,6 +3,7 @@
 package buckettest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -73,6 +74,8 @@ func (m *Memory) Put(ctx context.Context, key string, data []byte, options bucke
 		m.traffic.Uploaded += int64(len(data))
 		old, taken := m.objects[key]
 		switch {
+		case taken && bytes.Equal(old.data, data):
+			old.retain(options.RetainUntil)
 		case taken && options.IfAbsent && m.options.Conditions == ConditionsHonored:
 			return bucket.ErrExists
 		case taken && m.options.Locking && options.IfAbsent:

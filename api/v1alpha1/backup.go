@@ -70,6 +70,9 @@ type BackupSource struct {
 	Size resource.Quantity `json:"size"`
 	// When the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt"`
+	// Whether the whole snapshot is read, and not only what has changed since the last backup.
+	// +optional
+	Full bool `json:"full,omitempty"`
 	// Number of backups in its group, whose name is in the label cask.storage/group.
 	// +optional
 	GroupSize int32 `json:"groupSize,omitempty"`

@@ -150,7 +150,7 @@ func (s *Server) requestUpload(ctx context.Context, r snapshotRequest, x *v1alph
 	b := newBackup(x.Name, backups.ID{Store: store, Series: series, Point: backups.PointOf(x.Name, takenAt.Time)})
 	b.Finalizers = []string{v1alpha1.FinalizerBackup}
 	b.Spec.Source = &v1alpha1.BackupSource{Volume: x.Spec.Volume, Snapshot: x.Name, Epoch: x.Status.Epoch, Seq: x.Status.Seq,
-		Size: *x.Status.Size, TakenAt: takenAt, Claim: claim}
+		Size: *x.Status.Size, TakenAt: takenAt, Claim: claim, Full: r.full}
 	if x.Spec.Group != nil {
 		b.Labels[v1alpha1.LabelGroup], b.Spec.Source.GroupSize = x.Labels[v1alpha1.LabelGroup], x.Spec.Group.Members
 	}

@@ -41,7 +41,7 @@ func (f backupFixture) must(err error) {
 func (f backupFixture) add(o client.Object) { f.must(f.api.Create(f.Context(), o)) }
 
 func backupParameters(kind, name string) map[string]string {
-	return map[string]string{"store": " Vault\r\n", kubernetesParameters + kind + "/namespace": "shop", kubernetesParameters + kind + "content/name": "of-" + name}
+	return map[string]string{"store": " Vault\r\n", "full": "True", kubernetesParameters + kind + "/namespace": "shop", kubernetesParameters + kind + "content/name": "of-" + name}
 }
 
 func (f backupFixture) backUp(snapshot string) (*csi.Snapshot, error) {
@@ -97,7 +97,7 @@ func TestBackupIsAnsweredWhenCutAndReadyWhenStored(t *testing.T) {
 	if err != nil || first.GetReadyToUse() || first.GetSizeBytes() != 1<<30 || !strings.HasPrefix(first.GetSnapshotId(), "backup:vault/pvc-1-u1/") {
 		t.Fatalf("first answer: %v, %v", first, err)
 	}
-	if c := f.allBackups()[0].Spec.Source.Claim; c.Name != "data" || c.VolumeMode != "Block" || c.Labels["app"] != "db" {
+	if c := f.allBackups()[0].Spec.Source.Claim; c.Name != "data" || c.VolumeMode != "Block" || c.Labels["app"] != "db" || !f.allBackups()[0].Spec.Source.Full {
 		t.Errorf("claim: %+v", c)
 	}
 	listed, err := f.s.ListSnapshots(t.Context(), &csi.ListSnapshotsRequest{SourceVolumeId: name})

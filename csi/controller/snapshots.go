@@ -82,6 +82,7 @@ type snapshotRequest struct {
 	name   string // of the object
 	freeze bool
 	store  string // the BackupStore; empty: it is no backup
+	full   bool   // the backup reads everything
 	// What the sidecar tells of the VolumeSnapshot or VolumeGroupSnapshot.
 	namespace, content string
 }
@@ -94,6 +95,7 @@ func parseSnapshot(q interface {
 		return r, invalid("a snapshot name must have 1 to %d bytes, this one has %d", maxCSIName, n)
 	}
 	r = snapshotRequest{name: objectName(q.GetName()), freeze: true}
+	switches := map[string]*bool{"freeze": &r.freeze, "full": &r.full}
 	for name, value := range q.GetParameters() {
 		switch {
 		case name == kubernetesParameters+"volumesnapshot/namespace", name == kubernetesParameters+"volumegroupsnapshot/namespace":
@@ -107,12 +109,12 @@ func parseSnapshot(q interface {
 				return r, invalid("snapshot %s: correct the parameter store of its class: %v", q.GetName(), err)
 			}
 		case name == "deletionPolicy": // Kubernetes' tests of groups repeat this field of the class here
-		case name == "freeze":
-			if r.freeze, err = strconv.ParseBool(strings.ToLower(strings.TrimSpace(value))); err != nil {
-				return r, invalid(`snapshot %s: its class has freeze: %q; write "true" or "false"`, q.GetName(), value)
+		case switches[name] != nil:
+			if *switches[name], err = strconv.ParseBool(strings.ToLower(strings.TrimSpace(value))); err != nil {
+				return r, invalid(`snapshot %s: its class has %s: %q; write "true" or "false"`, q.GetName(), name, value)
 			}
 		default:
-			return r, invalid(`snapshot %s: its class has the parameter %q, which is unknown; there are "freeze" and "store"`, q.GetName(), name)
+			return r, invalid(`snapshot %s: its class has the parameter %q, which is unknown; there are "freeze", "store" and "full"`, q.GetName(), name)
 		}
 	}
 	return r, nil

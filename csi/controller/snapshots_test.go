@@ -103,7 +103,7 @@ func TestGroupContract(t *testing.T) {
 
 func TestFreezeParameter(t *testing.T) {
 	for parameter, want := range map[string]string{"freeze= False ": "false", "freeze=true": "true", "csi.storage.k8s.io/x=y": "true",
-		"freeze=never": `write "true" or "false"`, "Freeze=false": `there are "freeze" and "store"`} {
+		"freeze=never": `write "true" or "false"`, "Freeze=false": `there are "freeze", "store" and "full"`} {
 		key, value, _ := strings.Cut(parameter, "=")
 		r, err := parseSnapshot(&csi.CreateSnapshotRequest{Name: "s", Parameters: map[string]string{key: value}})
 		if err == nil && fmt.Sprint(r.freeze) != want || err != nil && !strings.HasSuffix(err.Error(), want) {

@@ -132,6 +132,10 @@ spec:
                       content.
                     format: int64
                     type: integer
+                  full:
+                    description: Whether the whole snapshot is read, and not only
+                      what has changed since the last backup.
+                    type: boolean
                   groupSize:
                     description: Number of backups in its group, whose name is in
                       the label cask.storage/group.

@@ -86,7 +86,7 @@ func buildUpload(b *v1alpha1.Backup, v *v1alpha1.Volume) mover.Upload {
 	return mover.Upload{
 		Series: b.Spec.Series, Point: b.Spec.Point, Address: movers.SnapshotsAddress(v),
 		Origin:    backups.Origin{Claim: from.Claim, Volume: from.Volume, Spec: spec, Epoch: from.Epoch, Seq: from.Seq},
-		VolumeUID: string(v.UID), LostEpoch: v.Status.LostEpoch,
+		VolumeUID: string(v.UID), LostEpoch: v.Status.LostEpoch, Full: from.Full,
 		Size: from.Size.Value(), TakenAt: from.TakenAt.Time, Group: b.Labels[v1alpha1.LabelGroup], GroupSize: from.GroupSize,
 	}
 }

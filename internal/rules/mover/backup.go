@@ -38,6 +38,7 @@ type Upload struct {
 	Origin    backups.Origin `json:"origin"`
 	VolumeUID string         `json:"volumeUID"`
 	LostEpoch int64          `json:"lostEpoch,omitempty"` // of the volume's status
+	Full      bool           `json:"full,omitempty"`      // no earlier point is a base
 	Size      int64          `json:"size"`
 	TakenAt   time.Time      `json:"takenAt"`
 	Group     string         `json:"group,omitempty"`

@@ -101,6 +101,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		w.pool(&pools.Items[i])
 	}
 	w.pods(pods.Items)
+	c.collectBackups(ctx, w)
 	w.policies(policies.Items)
 	c.collectReplications(ctx, w)
 }

@@ -21,6 +21,7 @@ import (
 
 // commands are the constructors of the subcommands that speak to a cluster.
 var commands = []func(cl *cluster) *cobra.Command{
+	keygenCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	rebalanceCommand, preflightCommand, uninstallCommand,
 }

@@ -25,6 +25,7 @@ type State struct {
 	RetiredPods []findings.Object
 	// Names of objects.
 	Snapshots, Policies, StorageClasses, SnapshotClasses, CRDs, DrainGuards []string
+	Backups, BackupStores                                                   []string
 	// AdmissionPolicies are those that confine Cask's accounts, if an uninstall would not remove them.
 	AdmissionPolicies []string
 
@@ -149,6 +150,10 @@ func listLeftovers(s *State) []leftover {
 		{findings.Problem{Severity: findings.Error, Check: "SnapshotLeft", Kind: "Snapshot",
 			What:   "These snapshots could be neither restored nor deleted. They also keep their volumes.",
 			Remedy: "delete their VolumeSnapshots while Cask runs; `kubectl cask snapshots` lists them"}, s.Snapshots},
+		{findings.Problem{Severity: findings.Warning, Check: "BackupLeft", Kind: "Backup",
+			What:   "These backups would stay in their buckets, where nothing verifies or expires them, or renews their locks. Without the operator, the deletion of their objects does not finish.",
+			Remedy: "to keep the data, delete the BackupStores and then the Backups while Cask runs; to delete it, delete the VolumeSnapshots and wait until the Backups are gone"}, s.Backups},
+		{stay("BackupStore", "These BackupStores would stay. Their Secrets go with Cask's namespace: keep a copy of the private key.", "`kubectl delete backupstore NAME`, which deletes nothing in the bucket"), s.BackupStores},
 		{findings.Problem{Severity: findings.Warning, Check: "ScheduleStops", Kind: "ProtectionPolicy",
 			What: "These ProtectionPolicies would take no more snapshots.", Remedy: "delete them first, so that they create no new ones"}, s.Policies},
 		{findings.Problem{Severity: findings.Warning, Check: "DrainBlocked", Kind: "PodDisruptionBudget",

@@ -73,7 +73,7 @@ func reportUninstall(s *removal.State, version string, found []findings.Finding)
 // gatherProtection finds the CRDs, and whether an uninstall would keep them.
 func (r *reader) gatherProtection(ctx context.Context, s *removal.State) {
 	keptByHelm := false
-	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies"} {
+	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies", "backupstores", "backups"} {
 		crd, found := r.getMetadata(ctx, kindCRD, client.ObjectKey{Name: resource + "." + v1alpha1.GroupVersion.Group})
 		if found != present {
 			continue
@@ -103,6 +103,8 @@ func (r *reader) gatherLeftovers(ctx context.Context, s *removal.State) {
 		s.Pools = append(s.Pools, removal.Pool{Name: p.Name, Directory: p.Spec.Directory, Nodes: len(p.Status.Nodes), Disks: p.Spec.Devices != nil})
 	})
 	s.Snapshots = r.listNames(ctx, all("snapshots", metadataOf(v1alpha1.GroupVersion.WithKind("Snapshot"))))
+	s.Backups = r.listNames(ctx, all("backups", metadataOf(v1alpha1.GroupVersion.WithKind("Backup"))))
+	s.BackupStores = r.listNames(ctx, all("backupstores", metadataOf(v1alpha1.GroupVersion.WithKind("BackupStore"))))
 	own := client.InNamespace(s.Namespace)
 	if s.Uninstalled { // nothing says where Cask was
 		own = metav1.NamespaceAll

@@ -53,6 +53,7 @@ func Write(w io.Writer, f *Facts) error {
 		p.limits(f)
 		p.locality(f)
 		p.paths(f)
+		p.volumeBackups(f)
 		p.source(f.Volume)
 		p.growth(f)
 		p.conditions(f)

@@ -1,6 +1,15 @@
 package moverd
 
-import "github.com/cask-storage/cask/internal/app/moverd/task"
+import (
+	"github.com/cask-storage/cask/internal/app/moverd/keep"
+	"github.com/cask-storage/cask/internal/app/moverd/task"
+	"github.com/cask-storage/cask/internal/rules/mover"
+)
 
 // commands has the subcommands by name. A name is also the value of a label.
-var commands = map[string]task.Command{}
+var commands = map[string]task.Command{
+	mover.CommandProbe:    keep.Probe,
+	mover.CommandUpload:   keep.Upload,
+	mover.CommandDescribe: keep.Describe,
+	mover.CommandMaintain: keep.Maintain,
+}

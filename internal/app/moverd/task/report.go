@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/cask-storage/cask/internal/backup/bucket"
+	"github.com/cask-storage/cask/internal/backup/series"
 	"github.com/cask-storage/cask/internal/rules/mover"
 )
 
@@ -17,7 +18,7 @@ type failure struct {
 
 func (f failure) Unwrap() error { return f.error }
 
-// Fail gives an error a reason in CamelCase. Errors of the bucket have one without it.
+// Fail gives an error a reason in CamelCase. Errors of the bucket and of series have one without it.
 func Fail(reason string, err error) error { return failure{reason, err} }
 
 var reasons = []struct {
@@ -25,6 +26,10 @@ var reasons = []struct {
 	reason string
 }{
 	{context.Canceled, mover.ReasonInterrupted},
+	{series.ErrKey, mover.ReasonKey},
+	{series.ErrNoSeries, mover.ReasonNotFound},
+	{series.ErrNoPoint, mover.ReasonNotFound},
+	{series.ErrInvalid, mover.ReasonInvalid},
 	{bucket.ErrInvalid, mover.ReasonInvalid},
 	{bucket.ErrNoLocking, mover.ReasonInvalid},
 	{bucket.ErrDenied, mover.ReasonDenied},

@@ -28,7 +28,9 @@ IMAGES=(buildah mmdebstrap)
 JUDGES=(zfsutils-linux libzfslinux-dev e2fsprogs xfsprogs fio fuse3 jq spin qemu-system-common fdisk)
 # Initiators and a decoder that judge the iSCSI target.
 ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
-PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}")
+# age and zstd read backups without Cask, and make bench-backup compares with restic.
+BACKUPS=(age zstd python3 restic)
+PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}" "${BACKUPS[@]}")
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
 VM=(qemu-system-x86 openssh-client busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
 declare -A CROSS_COMPILER=([amd64]=gcc-x86-64-linux-gnu [arm64]=gcc-aarch64-linux-gnu)
@@ -40,6 +42,7 @@ LATER='zfs ZFS, compiled for user space
 runtime containerd and runc, for the lab cluster
 kube Kubernetes and etcd, from conda-forge or compiled
 sidecars the CSI sidecars, compiled
+versitygw an S3 server for the demo and for tests, compiled
 images container images of Cask and PostgreSQL'
 
 add_cross_compilers() {

@@ -102,7 +102,8 @@ tests_of_mutants() { tests_like_programs mutants -tags mutants -run TestMutants 
 
 # prepare builds what the tests start.
 prepare() {
-  make --no-print-directory build && hack/lab/build.sh kube >/dev/null && hack/lab/build.sh helm >/dev/null
+  make --no-print-directory build && hack/lab/build.sh kube >/dev/null && hack/lab/build.sh helm >/dev/null &&
+    hack/tool.sh versitygw >/dev/null
 }
 
 # on_cluster COMMAND... runs the demo on a new lab cluster, then COMMAND, and removes the cluster.

@@ -6,6 +6,7 @@ DIR=${CASK_LAB_DIR:-/var/tmp/cask-lab}
 NAME=$(basename "$DIR") # prefix of network namespaces and cgroups
 GRACE=${CASK_LAB_GRACE:-16s}
 PORT=${CASK_LAB_PORT:-16443} # of the API server, on the machine's loopback
+S3_PORT=${CASK_LAB_S3_PORT:-$((PORT + 1000))} # likewise, of the S3 server
 NODES_MAX=9
 CLUSTER_GOGC=300 # Kubernetes and containerd take less CPU time for more memory; pods do not inherit it
 

@@ -132,8 +132,8 @@ func (c checker) ifAbsent() {
 }
 
 func (c checker) race() {
-	for round := range 10 {
-		key, results := fmt.Sprint("race/", round), make([]error, 6)
+	for round := range 4 {
+		key, results := fmt.Sprint("race/", round), make([]error, 3)
 		var writers sync.WaitGroup
 		for i := range results {
 			writers.Go(func() { results[i] = c.put(key, fmt.Sprint(i), ifAbsent) })

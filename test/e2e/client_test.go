@@ -43,7 +43,7 @@ var kindsByVersion = map[schema.GroupVersion][]string{
 	{Group: "storage.k8s.io", Version: "v1"}:               {"CSIStorageCapacity", "StorageClass", "VolumeAttachment", "VolumeAttributesClass"},
 	{Group: "snapshot.storage.k8s.io", Version: "v1"}:      {"VolumeSnapshot", "VolumeSnapshotClass", "VolumeSnapshotContent"},
 	{Group: "groupsnapshot.storage.k8s.io", Version: "v1"}: {"VolumeGroupSnapshot", "VolumeGroupSnapshotClass", "VolumeGroupSnapshotContent"},
-	{Group: "cask.storage", Version: "v1alpha1"}:           {"ProtectionPolicy", "Snapshot", "StoragePool", "Volume"},
+	{Group: "cask.storage", Version: "v1alpha1"}:           {"Backup", "BackupStore", "ProtectionPolicy", "Replication", "Snapshot", "StoragePool", "Volume"},
 }
 
 // query selects one object by name, or a list by labels and fields.

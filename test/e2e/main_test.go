@@ -77,6 +77,8 @@ var inventory = []query{
 	{kind: "Volume"},
 	{kind: "Snapshot"},
 	{kind: "StoragePool"},
+	{kind: "Backup"},
+	{kind: "BackupStore"},
 }
 
 // takeInventory lists these objects. It also lists the volumes that have pods, Services,

@@ -6,9 +6,9 @@ const (
 	// AnnotationDeleted on a Volume has the time at which its claim was deleted, in the format of
 	// RFC 3339. It puts the volume into the recycle bin.
 	AnnotationDeleted = "cask.storage/deleted"
-	// AnnotationDeletedClaim on a Volume describes the deleted claim, as JSON. It stays until an
-	// undelete has finished.
-	AnnotationDeletedClaim = "cask.storage/deleted-claim"
+	// AnnotationBinRecord on a Volume has what else the recycle bin knows of it, as JSON. It stays
+	// until an undelete has finished.
+	AnnotationBinRecord = "cask.storage/bin-record"
 	// AnnotationSkipBin with the value "true" on a new PersistentVolumeClaim gives its volume no
 	// spec.keepDeleted, whatever the StorageClass says.
 	AnnotationSkipBin = "cask.storage/skip-recycle-bin"

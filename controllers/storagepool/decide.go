@@ -110,7 +110,7 @@ func planDeletion(p *v1alpha1.StoragePool, held poolUsage, found *conditions.Set
 	}
 	if held.replicas > 0 {
 		found.Add(metav1.Condition{Type: v1alpha1.ConditionDeleting, Status: metav1.ConditionFalse, Reason: "HoldsReplicas", Message: fmt.Sprintf(
-			"pool %s is kept: it holds %d replicas of volumes %s; delete their PersistentVolumeClaims first, then the pool is deleted automatically",
+			"pool %s is kept: it holds %d replicas of volumes %s; delete their PersistentVolumeClaims first, and purge those that kubectl cask undelete lists; then the pool is deleted automatically",
 			p.Name, held.replicas, abbreviate(held.volumes))})
 		return nil
 	}

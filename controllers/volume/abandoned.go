@@ -46,7 +46,7 @@ func (p *pass) removeAbandoned() bool {
 	_, provisioned := claimUID(v)
 	searchedInVain := provisioned && p.Past.Uncertain && p.Past.Evidence == "" // the claim was gone at first sight
 	unused := searchedInVain || p.want.Provisioning != ""
-	if !p.ClaimGone || !unused || v.DeletionTimestamp != nil {
+	if !p.ClaimGone || !unused || v.DeletionTimestamp != nil || v.Annotations[v1alpha1.AnnotationBinRecord] != "" {
 		return false
 	}
 	if len(p.want.Replicas) == 0 || p.passed(v.CreationTimestamp.Time, provisionTime) {

@@ -49,7 +49,7 @@ func (r *Reconciler) allot(ctx context.Context, s *State) (Plan, error) {
 }
 
 // decideWithRoom decides again until it has just read each node that it chooses. Each round reads
-// at least one more node, so it ends.
+// at least one more node, or more of the recycle bin, so it ends.
 func (r *Reconciler) decideWithRoom(ctx context.Context, s *State) (Plan, error) {
 	g, now := r.newGatherer(), time.Now()
 	r.census.forgetOldReadings(now)
@@ -61,8 +61,12 @@ func (r *Reconciler) decideWithRoom(ctx context.Context, s *State) (Plan, error)
 	for {
 		r.ledger.read(func(t *tally) { s.Room = r.census.sumRoom(t, r.Settings) })
 		plan, err := Decide(s, r.Settings)
+		if err != nil {
+			return plan, err
+		}
+		readMore, err := r.readReclaimable(ctx, s, plan)
 		unread := r.census.listUnreadNodes(s.Volume, plan, now.Add(-maxAgeToChoose))
-		if err != nil || len(unread) == 0 {
+		if err != nil || len(unread) == 0 && !readMore {
 			return plan, err
 		}
 		for _, node := range unread {

@@ -52,6 +52,8 @@ type Plan struct {
 	resizes     []resize        // only with roomOn
 	edits       []repair.Edit   // undone after the rest
 	keepAddress *corev1.Service // the one of Create that must not get another address
+	purges      []purge         // of this volume, or of others for their space
+	needsSpace  bool            // the plan depends on State.reclaimable
 	replicas    string          // a new value of v1alpha1.AnnotationReplicas, written last
 }
 
@@ -88,6 +90,9 @@ func Decide(s *State, settings resources.Settings) (Plan, error) {
 
 func (p *pass) decide() error {
 	if p.Volume.DeletionTimestamp != nil && p.decideDeletion() {
+		return nil
+	}
+	if p.reviewBin() {
 		return nil
 	}
 	p.trackProvisioning()
@@ -152,6 +157,7 @@ func (p *pass) placeReplicas() (bool, error) {
 		return false, nil
 	}
 	if errors.As(err, &refused) {
+		p.reclaimSpace(p.buildDemand(), refused)
 		p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, refused.Reason, refused.Message)
 		p.again(retryPlacement)
 		return false, nil
@@ -191,7 +197,7 @@ func (p *pass) buildDemand() Demand {
 	}
 }
 
-func (p *pass) chooseSites(d Demand) ([]Site, error) {
+func (p *pass) listAllowedSites(d Demand) ([]Site, error) {
 	pools, err := matchingPools(p.Volume, p.Pools)
 	if err != nil {
 		return nil, err
@@ -200,7 +206,12 @@ func (p *pass) chooseSites(d Demand) ([]Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	if all, err = d.selectSites(all); err != nil {
+	return d.selectSites(all)
+}
+
+func (p *pass) chooseSites(d Demand) ([]Site, error) {
+	all, err := p.listAllowedSites(d)
+	if err != nil {
 		return nil, err
 	}
 	placed, err := Place(d, all)

@@ -74,6 +74,11 @@
 // A healthy volume that nothing needs has no pods. sleep.go has the phases, needs.go the reasons to
 // be awake, and asleep.go what the operator does meanwhile in place of a target.
 //
+// # Recycle bin
+//
+// A volume whose claim was deleted can stay for spec.keepDeleted (bin.go), unless another needs its
+// space (reclaim.go).
+//
 // # Fields and Secrets
 //
 // The operator's own fields are the finalizer, status.replicas[] id, node, pool,

@@ -66,7 +66,9 @@ type State struct {
 	Snapshots    []string
 	Uninstalling bool
 
-	neighbors neighbors
+	neighbors   neighbors
+	expiry      expiry
+	reclaimable reclaimable
 }
 
 // Snapshot is the former name of State.

@@ -41,6 +41,8 @@ type ledger struct {
 	sum     tally
 	line    line
 	awaited map[types.UID]string // resource versions; nil when they must be listed
+
+	releases map[Location]time.Time // see reclaim.go
 }
 
 // handleEvents keeps the ledger current. It requests no pass.
@@ -72,6 +74,7 @@ func (l *ledger) record(o client.Object) {
 	}
 	l.volumes[v.UID] = v
 	l.sum.count(v, 1)
+	l.noteReleasesLocked(v)
 	if l.hasLocked(v.UID, l.awaited[v.UID]) {
 		delete(l.awaited, v.UID)
 	}
@@ -82,6 +85,7 @@ func (l *ledger) remove(uid types.UID) {
 	defer l.mu.Unlock()
 	if old := l.volumes[uid]; old != nil {
 		l.sum.count(old, -1)
+		l.noteReleasesLocked(old)
 	}
 	delete(l.volumes, uid)
 	delete(l.awaited, uid)

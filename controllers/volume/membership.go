@@ -155,6 +155,9 @@ func (p *pass) addReplicas(keep []string, n int) (added int, err error) {
 		site, err := p.chooseMore(keep)
 		var refused *Unplaced
 		if errors.As(err, &refused) {
+			if p.activeMover() == "" { // a move is not worth the data of others
+				p.reclaimSpace(p.demandOneMore(keep), refused)
+			}
 			p.finding(v1alpha1.ConditionPlaced, metav1.ConditionFalse, refused.Reason, refused.Message)
 			p.again(retryPlacement)
 			return added, nil

@@ -46,7 +46,7 @@ func (p *pass) findUser() need {
 	v := p.Volume
 	until, err := v.AwakeUntil()
 	switch {
-	case v.Spec.SleepAfter == nil:
+	case !v.MaySleep():
 		return needNow("SleepOff", "spec.sleepAfter is not set")
 	case v.InUse():
 		return needNow("InUse", "it is attached to a node, or open to initiators")
@@ -139,7 +139,7 @@ func (p *pass) findChange() need {
 	if level, err := quorum.LevelOf(v.Spec.Consistency, v.Spec.Zones); err == nil && p.want.Level != "" && string(level) != p.want.Level {
 		return needInTurn(v1alpha1.TaskRepair, "LevelChanges", "its level changes to %s", level)
 	}
-	if v.Copying() && (!v.Linked() || p.want.Source == nil || p.want.Source.Urgent) {
+	if v.Copying() && (!v.Linked() && !v.InBin() || p.want.Source == nil || p.want.Source.Urgent) {
 		return needInTurn(v1alpha1.TaskRepair, "Copying", "it has not copied its source yet")
 	}
 	return need{}
@@ -231,7 +231,10 @@ func (p *pass) findFragileQuorum() need {
 const minAwake = 10 * time.Second
 
 func (p *pass) findRecentUse() need {
-	s, after := p.want.Sleep, p.Volume.Spec.SleepAfter.Duration
+	s, after := p.want.Sleep, time.Duration(0)
+	if !p.Volume.InBin() {
+		after = p.Volume.Spec.SleepAfter.Duration
+	}
 	if !p.passed(s.UnusedSince.Time, after) || p.want.Awake() && !p.passed(s.Since.Time, minAwake) {
 		return needNow("RecentUse", "it sleeps when it has not been used for %s", after)
 	}

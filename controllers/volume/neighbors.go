@@ -20,7 +20,7 @@ type neighbors struct {
 }
 
 func (g gatherer) readNeighbors(ctx context.Context, s *State) error {
-	if s.Volume.Spec.SleepAfter == nil {
+	if !s.Volume.MaySleep() {
 		return nil
 	}
 	var snapshots v1alpha1.SnapshotList

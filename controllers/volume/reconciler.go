@@ -123,6 +123,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.serviceRefusals.Delete(req.Name)
 		return ctrl.Result{}, r.releasePods(ctx, req.Name)
 	}
+	if err == nil {
+		err = r.readExpiry(ctx, state)
+	}
 	if err != nil {
 		return ctrl.Result{}, err
 	}
@@ -170,6 +173,9 @@ func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) e
 		r.Events.Event(v, kind, e.Reason, e.Message)
 	}
 	if err := r.applyObjects(ctx, v, plan); err != nil {
+		return err
+	}
+	if err := r.applyPurges(ctx, v, plan.purges); err != nil {
 		return err
 	}
 	if err := r.applyRepairs(ctx, v, plan); err != nil {

@@ -41,7 +41,7 @@ const (
 
 // reconcileSleep moves the volume through the phases. It reports whether the volume is to have pods.
 func (p *pass) reconcileSleep() bool {
-	if p.Volume.Spec.SleepAfter == nil && p.want.Awake() {
+	if !p.Volume.MaySleep() && p.want.Awake() {
 		p.want.Sleep = nil
 		return true
 	}

@@ -16,6 +16,7 @@ type tally struct {
 	turns    int64                       // volumes that have their turn to be updated
 	tasks    map[string]*v1alpha1.Volume // by name: those that have their turn to be awake
 	starting map[string]*v1alpha1.Volume // by name: see startedAt
+	leaving  map[string]*v1alpha1.Volume // by name: see isLeaving
 }
 
 // count adds a Volume with sign 1, and removes it with -1.
@@ -23,6 +24,7 @@ func (t *tally) count(v *v1alpha1.Volume, sign int64) {
 	if t.space == nil {
 		t.space, t.pods, t.tasks = map[Location]int64{}, map[string]map[podID]int64{}, map[string]*v1alpha1.Volume{}
 		t.starting = map[string]*v1alpha1.Volume{}
+		t.leaving = map[string]*v1alpha1.Volume{}
 	}
 	for _, r := range v.Status.Replicas {
 		if !r.Released {
@@ -47,6 +49,9 @@ func (t *tally) count(v *v1alpha1.Volume, sign int64) {
 	delete(t.starting, v.Name)
 	if _, starts := startedAt(v); starts && sign > 0 {
 		t.starting[v.Name] = v
+	}
+	if delete(t.leaving, v.Name); sign > 0 && isLeaving(v) {
+		t.leaving[v.Name] = v
 	}
 }
 

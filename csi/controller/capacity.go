@@ -33,15 +33,18 @@ func (s *Server) GetCapacity(ctx context.Context, q *csi.GetCapacityRequest) (*c
 	return &csi.GetCapacityResponse{AvailableCapacity: largest, MaximumVolumeSize: wrapperspb.Int64(largest), MinimumVolumeSize: wrapperspb.Int64(mib)}, nil
 }
 
-// listPools returns the pools that match a volume's poolSelector.
+// listPools returns the pools that match a volume's poolSelector. The space of the recycle bin
+// counts as available.
 func (s *Server) listPools(ctx context.Context, spec *v1alpha1.VolumeSpec) ([]v1alpha1.StoragePool, error) {
 	var pools v1alpha1.StoragePoolList
 	opts := []client.ListOption{}
 	if spec.PoolSelector != nil {
 		opts = append(opts, client.MatchingLabels(spec.PoolSelector.MatchLabels))
 	}
-	err := s.opt.Client.List(ctx, &pools, opts...)
-	return pools.Items, fromAPI(err, "list storage pools")
+	if err := s.opt.Client.List(ctx, &pools, opts...); err != nil {
+		return nil, fromAPI(err, "list storage pools")
+	}
+	return pools.Items, s.addBinSpace(ctx, pools.Items)
 }
 
 // largestVolume follows the operator's own rules, and what the pools report. Every node reaches

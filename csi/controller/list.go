@@ -48,13 +48,13 @@ type paged interface {
 	GetStartingToken() string
 }
 
-// volumes is a page of the volumes, without those that only snapshots keep.
+// volumes is a page of the volumes, without those that only snapshots or the recycle bin keep.
 func (s *Server) volumes(ctx context.Context, q paged) (part []v1alpha1.Volume, next string, err error) {
 	var all v1alpha1.VolumeList
 	if err := s.opt.Client.List(ctx, &all); err != nil {
 		return nil, "", fromAPI(err, "list volumes")
 	}
-	there := slices.DeleteFunc(all.Items, func(v v1alpha1.Volume) bool { return v.Retired() })
+	there := slices.DeleteFunc(all.Items, func(v v1alpha1.Volume) bool { return v.Retired() || v.InBin() })
 	return page(there, q, func(v v1alpha1.Volume) string { return v.Name })
 }
 

@@ -179,6 +179,9 @@ func (w wanted) differs(v *v1alpha1.Volume) string {
 		if have.Name == ParamNodesProve && w.spec.Authentication == "" || have.Name == "sleepAfter" && have.Value == "" {
 			continue // the volume may have been created by a release with another default
 		}
+		if have.Name == "keepDeleted" {
+			continue // it also depends on the claim, which may be gone
+		}
 		if have != want[i] {
 			return fmt.Sprintf("its %s is %q, requested is %q", have.Name, have.Value, want[i].Value)
 		}

@@ -42,7 +42,8 @@ type Options struct {
 // Server is the Controller service. Use it through Locked.
 type Server struct {
 	csi.UnimplementedControllerServer
-	opt Options
+	opt      Options
+	binSpace binSpace
 }
 
 const (
@@ -97,6 +98,9 @@ func (s *Server) CreateVolume(ctx context.Context, q *csi.CreateVolumeRequest) (
 	if err := s.checkKeyNamespace(ctx, w); err != nil {
 		return nil, err
 	}
+	if err := s.applySkipBin(ctx, &w); err != nil {
+		return nil, err
+	}
 	if err := s.pinToNode(ctx, q.GetAccessibilityRequirements(), &w); err != nil {
 		return nil, err
 	}
@@ -107,7 +111,9 @@ func (s *Server) CreateVolume(ctx context.Context, q *csi.CreateVolumeRequest) (
 	metav1.SetMetaDataAnnotation(&v.ObjectMeta, v1alpha1.AnnotationRequested, time.Now().UTC().Format(time.RFC3339))
 	err = s.opt.Client.Create(ctx, v)
 	if apierrors.IsAlreadyExists(err) {
-		if err := s.get(ctx, w.name, v); err != nil {
+		if err := s.get(ctx, w.name, v); v.InBin() {
+			return nil, status.Errorf(codes.AlreadyExists, "volume %s is in the recycle bin; use another name, or run: kubectl cask purge %[1]s", w.name)
+		} else if err != nil {
 			return nil, err
 		}
 		if d := w.differs(v); d != "" {
@@ -182,7 +188,8 @@ func (s *Server) giveUp(ctx context.Context, w wanted, v *v1alpha1.Volume) error
 	return status.Errorf(codes.NotFound, "claim %s/%s was deleted before volume %s could be placed; the volume is deleted", w.claim.namespace, w.claim.name, w.name)
 }
 
-// DeleteVolume deletes a Volume and waits until the operator has let it go.
+// DeleteVolume deletes a Volume and waits until the operator has let it go, or moves it to the
+// recycle bin.
 func (s *Server) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
 	name := q.GetVolumeId()
 	if name == "" {
@@ -202,6 +209,9 @@ func (s *Server) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeRequest) (
 	if v.DeletionTimestamp.IsZero() {
 		if err := s.checkRelease(ctx, v); err != nil {
 			return nil, err
+		}
+		if v.Spec.KeepDeleted != nil {
+			return &csi.DeleteVolumeResponse{}, s.moveToBin(ctx, v)
 		}
 		// The version guards against an attachment made since.
 		err := s.opt.Client.Delete(ctx, v, client.Preconditions{UID: &v.UID, ResourceVersion: &v.ResourceVersion})
@@ -257,11 +267,14 @@ func (s *Server) ValidateVolumeCapabilities(ctx context.Context, q *csi.Validate
 	}}, nil
 }
 
-// get reads a Volume. One that only snapshots keep does not exist for its users.
+// get reads a Volume. One that only snapshots or the recycle bin keep does not exist for its users.
 func (s *Server) get(ctx context.Context, name string, v *v1alpha1.Volume) error {
 	err := s.opt.Client.Get(ctx, client.ObjectKey{Name: name}, v)
 	if apierrors.IsNotFound(err) || err == nil && v.Retired() {
 		return status.Errorf(codes.NotFound, "volume %s does not exist", name)
+	}
+	if err == nil && v.InBin() {
+		return status.Errorf(codes.NotFound, "volume %s was deleted with its claim; see kubectl cask undelete", name)
 	}
 	return fromAPI(err, "get volume "+name)
 }

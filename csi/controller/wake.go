@@ -24,7 +24,7 @@ func (s *Server) keepAwake(ctx context.Context, v *v1alpha1.Volume) error {
 		if err := s.opt.Client.Get(ctx, client.ObjectKeyFromObject(v), v); err != nil {
 			return err
 		}
-		if until, _ := v.AwakeUntil(); v.Spec.SleepAfter == nil || time.Until(until) > readerLease {
+		if until, _ := v.AwakeUntil(); !v.MaySleep() || time.Until(until) > readerLease {
 			return nil
 		}
 		metav1.SetMetaDataAnnotation(&v.ObjectMeta, v1alpha1.AnnotationAwakeUntil, time.Now().Add(2*readerLease).UTC().Format(time.RFC3339))

@@ -35,6 +35,9 @@ var reported = []string{
 
 func (w writer) volume(v *v1alpha1.Volume) {
 	namespace, claim, _ := strings.Cut(v.Spec.Claim, "/")
+	if v.InBin() {
+		namespace, claim = "", "" // another volume may have that claim now
+	}
 	w.gauge(descInfo, 1, v.Name, claim, namespace)
 	w.gauge(descSize, float64(v.CurrentSize()), v.Name)
 	w.gauge(descReplicas, float64(v.Spec.Replicas), v.Name)
@@ -42,10 +45,14 @@ func (w writer) volume(v *v1alpha1.Volume) {
 	if v.Status.State == v1alpha1.VolumeDeleting {
 		return // its pods end on purpose
 	}
-	w.gauge(descSpare, float64(spare(v)), v.Name)
-	w.conditions(v)
-	w.growth(v)
-	w.locality(v)
+	if v.InBin() {
+		w.deleted(v) // without conditions, so it raises no alert
+	} else {
+		w.gauge(descSpare, float64(spare(v)), v.Name)
+		w.conditions(v)
+		w.growth(v)
+		w.locality(v)
+	}
 	for _, r := range v.Status.Replicas {
 		w.gauge(descReplica, 1, v.Name, r.ID, r.Node, r.Pool, cmp.Or(r.State, v1alpha1.ReplicaUnknown))
 	}

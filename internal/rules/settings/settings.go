@@ -35,6 +35,7 @@ var parameters = slices.Concat([]parameter{
 	{"minVoters", true, func(s *spec, v string) error { return optional(&s.MinVoters, v, number) }},
 	{"replaceAfter", true, func(s *spec, v string) error { return optional(&s.ReplaceAfter, v, duration) }},
 	{"sleepAfter", true, func(s *spec, v string) error { return sleepAfter(&s.SleepAfter, v) }},
+	{"keepDeleted", true, setKeepDeleted},
 	{"locality", true, locality},
 	{"durability", false, func(s *spec, v string) error { return oneOf(&s.Durability, v, "flush", "always") }},
 	{"compression", false, func(s *spec, v string) error { return oneOf(&s.Compression, v, "lz4", "zstd", "off") }},

@@ -23,6 +23,7 @@ import (
 //	recordSize    8Ki, 8k, 8K, 8KB, 8KiB, "8 Ki", 8192  12k, 8M
 //	replaceAfter  30m, 30M, "30 m"                      30, 1d
 //	sleepAfter    never, Never, off                     0, 5s, false
+//	keepDeleted   7d, "7 days", 168h; off, 0            7, never
 //	names         data, " data "                        Data
 //	fsType        as csi.storage.k8s.io/fstype
 //

@@ -24,6 +24,7 @@ var commands = []func(cl *cluster) *cobra.Command{
 	keygenCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	rebalanceCommand, preflightCommand, uninstallCommand,
+	undeleteCommand, purgeCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.
@@ -82,6 +83,9 @@ func (c *cluster) volume(ctx context.Context, r client.Reader, arg string) (stri
 	}
 	if f.Volume == nil {
 		return "", fmt.Errorf("%s has no Volume yet; see: cask explain %s", arg, arg)
+	}
+	if f.Volume.InBin() && arg != f.Volume.Name {
+		return "", fmt.Errorf("claim %s was deleted; see: cask undelete", arg)
 	}
 	return f.Volume.Name, nil
 }

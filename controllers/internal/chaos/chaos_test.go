@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	allKinds   = "claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves"
+	allKinds   = "claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves,bin"
 	shortKinds = "snapshots,unprotected,adoption" // the others wait for grace periods, replace many nodes or have cheaper tests
 )
 
@@ -70,6 +70,12 @@ func (w *world) playRound(kind string) {
 				w.replaceNodes(pick(w, corev1.TaintNodeUnschedulable, pick(w, removalTaints...)), slices.Clone(w.nodes))
 			})
 		})
+	case "bin":
+		w.whileInBin(func(n *node) {
+			w.operate(w.bounceOperator, w.bounceCSI, w.deletePod)
+			w.operate(func() { w.drainAndDelete(n) })
+		})
+		w.operate(w.racePurge)
 	case "objects":
 		for range 3 {
 			w.operate(w.deleteObject, w.editObject)

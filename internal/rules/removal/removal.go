@@ -36,6 +36,7 @@ type State struct {
 type Volume struct {
 	Name     string
 	InUse    bool
+	InBin    bool
 	Nodes    []string // that have it attached
 	Claim    string   // namespace/name; empty if no claim is bound
 	Retained bool     // its PersistentVolume has the reclaim policy Retain
@@ -96,6 +97,9 @@ func explainVolume(s *State, v Volume) findings.Problem {
 	case v.InUse:
 		p.Check, p.What = "VolumeInUse", "These volumes are in use. After an uninstall they do not recover from failures, and those attached in user space fail within 10 minutes."
 		p.Remedy = "back up the data, stop the pods, and delete their claims"
+	case v.InBin && v.Claim == "":
+		p.Check, p.What = "VolumeInRecycleBin", "These volumes are in the recycle bin. They would keep their data on the nodes, because nothing would purge them."
+		p.Remedy = "`kubectl cask purge --all` while Cask runs"
 	case v.Claim != "" || findings.HasName(s.Unread, "persistentvolumes"):
 		p.Check, p.What = "VolumeLeft", "These volumes would keep their data on the nodes, but no pod could mount them, and deleting their claims would free nothing."
 		p.Remedy = "back up the data, and delete the claims while Cask runs"

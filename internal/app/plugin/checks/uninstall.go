@@ -14,6 +14,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/attachments"
+	"github.com/cask-storage/cask/internal/rules/bin"
 	"github.com/cask-storage/cask/internal/rules/findings"
 	"github.com/cask-storage/cask/internal/rules/pv"
 	"github.com/cask-storage/cask/internal/rules/removal"
@@ -152,7 +153,7 @@ func (r *reader) listVolumes(ctx context.Context) []removal.Volume {
 	var volumes []removal.Volume
 	byName := map[string]int{}
 	visit(ctx, r, all("volumes", &v1alpha1.VolumeList{}), func(v *v1alpha1.Volume) {
-		volume := removal.Volume{Name: v.Name, InUse: v.InUse()}
+		volume := removal.Volume{Name: v.Name, InUse: v.InUse(), InBin: bin.Holds(v)}
 		for _, a := range v.Attachments() {
 			volume.Nodes = append(volume.Nodes, a.Node)
 		}

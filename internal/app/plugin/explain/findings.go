@@ -24,7 +24,7 @@ type Finding struct {
 func Findings(f *Facts) []Finding {
 	var all []Finding
 	for _, rule := range []func(*Facts) []Finding{
-		claimFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
+		claimFindings, binFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
 		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
 		uploadFindings,
 		rollbackFindings, sourceFindings,

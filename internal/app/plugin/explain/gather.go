@@ -84,6 +84,9 @@ func (g *gatherer) find(ctx context.Context) error {
 		return err
 	}
 	if !found {
+		if g.facts.Volume = g.findDeleted(ctx, namespace+"/"+claim); g.facts.Volume != nil {
+			return g.fromVolume(ctx)
+		}
 		return fmt.Errorf("no Volume %q and no PersistentVolumeClaim %q in namespace %q: %w; see `kubectl cask volumes`",
 			g.name.Name, claim, namespace, ErrNotFound)
 	}

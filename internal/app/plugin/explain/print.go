@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/bin"
 	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/internal/rules/settings"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -82,6 +83,8 @@ func (p *printer) headline(f *Facts) {
 	switch {
 	case f.Claim != nil:
 		p.line("  for PersistentVolumeClaim %s/%s%s", f.Claim.Namespace, f.Claim.Name, usedBy(f.Consumers))
+	case bin.Holds(v):
+		p.line("  its claim %s was deleted; it is in the recycle bin", v.Spec.Claim)
 	case f.PV != nil:
 		p.line("  PersistentVolume %s is %s; no claim uses it", f.PV.Name, f.PV.Status.Phase)
 	case v.Retired():

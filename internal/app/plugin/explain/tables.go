@@ -46,7 +46,7 @@ func writeVolumes(w io.Writer, volumes []v1alpha1.Volume, claims map[string]stri
 	rows := []string{"NAME\tCLAIM\tSTATE\tIN SYNC\tVOTING\tLEVEL\tSIZE\tTARGET\tATTACHED\tAGE"}
 	for _, v := range volumes {
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
-			v.Name, dash(claims[v.Name]), dash(v.Status.State), dash(v.Status.InSync), dash(v.Status.Voting), dash(v.Status.Level),
+			v.Name, dash(cmp.Or(claims[v.Name], describeDeletedClaim(&v))), dash(v.Status.State), dash(v.Status.InSync), dash(v.Status.Voting), dash(v.Status.Level),
 			v.Spec.Size.String(), dash(v.Status.Target.Node), dash(nodesOf(&v)), now.age(v.CreationTimestamp.Time)))
 	}
 	p := &printer{w: w}

@@ -86,6 +86,9 @@ func removeData(t *testing.T, ns string) {
 	t.Helper()
 	kubectl(t, "-n", ns, "delete", "statefulsets,pods,pvc", "--all", "--timeout=200s")
 	eventually(t, 2*time.Minute, func() error {
+		if out, err := cask("purge", "--all", "--yes"); err != nil { // the chart's class has a recycle bin
+			return fmt.Errorf("%w: %s", err, out)
+		}
 		if left, err := try("", "get", "volumes", "-o", "name"); err != nil || left != "" {
 			return fmt.Errorf("volumes are left: %s (%w)", left, err)
 		}

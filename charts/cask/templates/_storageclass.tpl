@@ -8,6 +8,7 @@ parameters:
   replicas: "3"
   consistency: quorum
   durability: flush
+  keepDeleted: 24h
   authentication: nodes
   csi.storage.k8s.io/fstype: ext4
   csi.storage.k8s.io/node-stage-secret-name: ${pv.name}-auth

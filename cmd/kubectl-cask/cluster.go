@@ -24,7 +24,7 @@ var commands = []func(cl *cluster) *cobra.Command{
 	keygenCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	rebalanceCommand, preflightCommand, uninstallCommand,
-	undeleteCommand, purgeCommand,
+	undeleteCommand, purgeCommand, importCommand, exportCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.

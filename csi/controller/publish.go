@@ -156,7 +156,7 @@ func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1
 	way := publishcontext.Context{
 		Address: v.Status.Target.Address, NQN: publishcontext.VolumeNQN(v.Name), NSID: publishcontext.NSID,
 		Attachment: own.ID, ReadOnly: own.ReadOnly, UID: string(v.UID), Frontend: spokenTo(v), Authentication: proven(v),
-		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v),
+		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v) || v.Imported(),
 	}
 	if err := s.addKeys(ctx, v, own.Node, &way); err != nil {
 		return nil, err

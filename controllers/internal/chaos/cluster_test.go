@@ -88,7 +88,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w.installPolicy()
 	apitest.StartProgram(t, cfg, "kube-scheduler")
 	apitest.StartProgram(t, cfg, "kube-controller-manager", "--pvclaimbinder-sync-period=1s",
-		"--controllers=deployment,replicaset,disruption,garbagecollector,persistentvolume-binder,pvc-protection,pv-protection")
+		"--controllers=deployment,replicaset,job,disruption,garbagecollector,persistentvolume-binder,pvc-protection,pv-protection")
 	informers, err := cache.New(cfg, cache.Options{Scheme: controllers.Scheme()})
 	w.must(err)
 	t.Cleanup(w.background(informers.Start))

@@ -21,6 +21,7 @@ import (
 type process struct {
 	pod     *corev1.Pod
 	node    *node
+	size    int64 // of its volume
 	ended   bool
 	hostKey string  // that a target has read at its start
 	target  *leader // nil for the others
@@ -84,7 +85,10 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 			w.reportPod(pod, pod.Status.Phase, false)
 			return nil
 		}
-		p = &process{node: n}
+		p = &process{node: n, size: claimSize}
+		if v := new(v1alpha1.Volume); w.find("", pod.Labels[v1alpha1.LabelVolume], v) {
+			p.size = v.CurrentSize()
+		}
 		if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleTarget {
 			p.hostKey = w.hostKey(pod.Labels[v1alpha1.LabelVolume])
 			p.target = w.newLeader(pod, p)

@@ -64,7 +64,7 @@ func (p *process) extent() string {
 
 // store writes a replica's content, into a new extent if it has none.
 func (p *process) store(ctx context.Context, c content) error {
-	if _, err := p.node.gate.Create(ctx, p.extent(), uint64(placement.Extent(claimSize))); err != nil && !errors.Is(err, ioc.ErrExists) {
+	if _, err := p.node.gate.Create(ctx, p.extent(), uint64(placement.Extent(p.size))); err != nil && !errors.Is(err, ioc.ErrExists) {
 		return err
 	}
 	_, f, err := p.node.gate.Handle(ctx, p.extent())

@@ -10,7 +10,7 @@ const (
 	// until an undelete has finished.
 	AnnotationBinRecord = "cask.storage/bin-record"
 	// AnnotationSkipBin with the value "true" on a new PersistentVolumeClaim gives its volume no
-	// spec.keepDeleted, whatever the StorageClass says.
+	// spec.keepDeleted, whatever the StorageClass says. Nothing is purged to place that volume.
 	AnnotationSkipBin = "cask.storage/skip-recycle-bin"
 )
 

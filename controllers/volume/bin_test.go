@@ -135,7 +135,8 @@ func TestReclaim(t *testing.T) {
 			b.addToBin("a", "1Gi", 0, 1, 2)
 			b.s.Pools[0].Status.Nodes[0].Available = resource.Quantity{}
 		}},
-		"no Service addresses": {set: func(b *bench) { b.addToBin("a", "1Gi", 0, 1, 2); b.s.Room.Addresses = new(int64) }},
+		"for a temporary claim": {set: func(b *bench) { b.addToBin("a", "1Gi", 0, 1, 2); b.s.reclaimable.forbidden = true }},
+		"no Service addresses":  {set: func(b *bench) { b.addToBin("a", "1Gi", 0, 1, 2); b.s.Room.Addresses = new(int64) }},
 		"a purge is running": {waits: true, set: func(b *bench) {
 			b.addToBin("a", "1Gi", 0, 1, 2)
 			b.addToBin("b", "1Gi", 0, 1, 2).DeletionTimestamp = new(metav1.NewTime(b.s.Now))

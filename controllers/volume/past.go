@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/bin"
 )
 
 // Past is what other objects show about the history of a Volume. It is gathered while the
@@ -83,6 +84,7 @@ func (g gatherer) readClaim(ctx context.Context, s *State) error {
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
+	s.reclaimable.forbidden, _ = bin.Skips(&claim)
 	switch uid, provisioned := claimUID(s.Volume); {
 	case err != nil, provisioned && uid != string(claim.UID):
 		s.ClaimGone = true

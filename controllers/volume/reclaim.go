@@ -22,6 +22,7 @@ import (
 //	what is known                                      what is done
 //	-------------------------------------------------  ----------------------------------------
 //	it would not fit even with an empty bin            Nothing is purged.
+//	its claim skips the bin, as that of a drill does   Nothing is purged.
 //	it fits when running deletions have ended          It waits for them, and for the pools' reports.
 //	it fits without some volumes of the bin            The oldest are purged, but none that it can do without.
 //	a snapshot or a PersistentVolume keeps a volume    That one stays.
@@ -36,6 +37,7 @@ const reportDelay = 30 * time.Second
 type reclaimable struct {
 	volumes   []*v1alpha1.Volume // in the bin or being deleted, and without snapshots; the cache's own
 	released  map[Location]time.Time
+	forbidden bool // the new volume's claim is temporary
 	listed    bool
 	pvChecked bool
 }
@@ -87,7 +89,8 @@ func isLeaving(v *v1alpha1.Volume) bool {
 
 // reclaimSpace plans the purges that give a refused demand its place, and says so in the refusal.
 func (p *pass) reclaimSpace(d Demand, refused *Unplaced) {
-	if refused.Reason != ReasonInsufficientCapacity || p.Volume.InBin() || p.Volume.DeletionTimestamp != nil {
+	expendable := p.reclaimable.forbidden || p.Volume.InBin() || p.Volume.DeletionTimestamp != nil
+	if refused.Reason != ReasonInsufficientCapacity || expendable {
 		return
 	}
 	p.plan.needsSpace = true

@@ -3,8 +3,6 @@ package controller
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -28,13 +26,12 @@ func (s *Server) applySkipBin(ctx context.Context, w *wanted) error {
 	}
 	var pvc corev1.PersistentVolumeClaim
 	err := s.opt.Client.Get(ctx, client.ObjectKey{Namespace: w.claim.namespace, Name: w.claim.name}, &pvc)
-	value, annotated := pvc.Annotations[v1alpha1.AnnotationSkipBin]
-	if err != nil || !annotated {
+	if err != nil {
 		return keepPending(fromAPI(client.IgnoreNotFound(err), "get the claim "+w.claim.String()))
 	}
-	skip, err := strconv.ParseBool(strings.ToLower(strings.TrimSpace(value)))
+	skip, err := bin.Skips(&pvc)
 	if err != nil {
-		return invalid("claim %s: annotation %s is %q; write true or false", w.claim, v1alpha1.AnnotationSkipBin, value)
+		return invalid("%v", err)
 	}
 	if skip {
 		w.spec.KeepDeleted = nil

@@ -3,6 +3,8 @@ package bin
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -109,6 +111,16 @@ func Until(v *v1alpha1.Volume) (until time.Time, ok bool) {
 		return time.Time{}, false
 	}
 	return Since(v).Add(v.Spec.KeepDeleted.Duration), true
+}
+
+// Skips reads v1alpha1.AnnotationSkipBin.
+func Skips(claim *corev1.PersistentVolumeClaim) (bool, error) {
+	value, annotated := claim.Annotations[v1alpha1.AnnotationSkipBin]
+	skip, err := strconv.ParseBool(strings.ToLower(strings.TrimSpace(value)))
+	if annotated && err != nil {
+		return false, fmt.Errorf("claim %s/%s: annotation %s is %q; write true or false", claim.Namespace, claim.Name, v1alpha1.AnnotationSkipBin, value)
+	}
+	return skip, nil
 }
 
 // KeepsData reports whether a PersistentVolume forbids the deletion of its volume's data.

@@ -24,6 +24,7 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/compact"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
 	"github.com/cask-storage/cask/controllers/internal/protection"
+	"github.com/cask-storage/cask/controllers/internal/replication"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
 	"github.com/cask-storage/cask/controllers/nodefailure"
@@ -85,6 +86,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&snapshot.Reconciler{Client: c, API: api},
 		&protection.Reconciler{Client: c, API: api, Events: events},
 		backup.Setup{Client: c, API: api, Events: events, Settings: o.Settings},
+		&replication.Reconciler{Client: c, API: api, Events: events, Settings: o.Settings},
 		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
 		&binding.Reconciler{Client: c},

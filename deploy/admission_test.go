@@ -62,7 +62,7 @@ type confinedCluster struct {
 // TestAdmission sends each write of admission_writes_test.go to a real API server, with a real token.
 func TestAdmission(t *testing.T) {
 	c := startConfinedCluster(t)
-	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, claimWrites) {
+	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, standbyWrites, claimWrites) {
 		err := c.send(t, w)
 		switch {
 		case w.refusal == allowed && err != nil:
@@ -194,6 +194,7 @@ func (c *confinedCluster) awaitPolicies(t *testing.T) {
 		{"ioc", "patch Event/report-of-lost", `{count: 2}`, "cask-confine-reports"},
 		{"operator", "delete Node/ready", "", "cask-confine-operator"},
 		{"operator", "patch PersistentVolumeClaim/foreign", `{metadata: {labels: {a: b}}}`, "cask-confine-claims"},
+		{"operator", "patch Volume/standby", attachment, "cask-withhold-standbys"},
 		{"controller", "delete PersistentVolume/foreign", "", "cask-confine-csi-controller"},
 		{"operator", "update Secret/registry", `{stringData: {a: b}}`, "cask-confine-secrets"},
 	} {

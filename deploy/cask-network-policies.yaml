@@ -116,6 +116,105 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   labels:
+    app.kubernetes.io/component: cask-replication
+    app.kubernetes.io/name: cask
+  name: cask-replication
+  namespace: cask-system
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: cask-operator
+          app.kubernetes.io/name: cask
+    ports:
+    - port: 4502
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchExpressions:
+        - key: cask.storage/role
+          operator: In
+          values:
+          - target
+    ports:
+    - port: 4510
+      protocol: TCP
+    - port: 4511
+      protocol: TCP
+    - port: 4512
+      protocol: TCP
+    - port: 4513
+      protocol: TCP
+    - port: 4514
+      protocol: TCP
+    - port: 4515
+      protocol: TCP
+    - port: 4516
+      protocol: TCP
+    - port: 4517
+      protocol: TCP
+    - port: 4518
+      protocol: TCP
+    - port: 4519
+      protocol: TCP
+    - port: 4520
+      protocol: TCP
+    - port: 4521
+      protocol: TCP
+    - port: 4522
+      protocol: TCP
+    - port: 4523
+      protocol: TCP
+    - port: 4524
+      protocol: TCP
+    - port: 4525
+      protocol: TCP
+    - port: 4526
+      protocol: TCP
+    - port: 4527
+      protocol: TCP
+    - port: 4528
+      protocol: TCP
+    - port: 4529
+      protocol: TCP
+    - port: 4530
+      protocol: TCP
+    - port: 4531
+      protocol: TCP
+    - port: 4532
+      protocol: TCP
+    - port: 4533
+      protocol: TCP
+    - port: 4534
+      protocol: TCP
+    - port: 4535
+      protocol: TCP
+    - port: 4536
+      protocol: TCP
+    - port: 4537
+      protocol: TCP
+    - port: 4538
+      protocol: TCP
+    - port: 4539
+      protocol: TCP
+    - port: 4540
+      protocol: TCP
+    - port: 4541
+      protocol: TCP
+  podSelector:
+    matchExpressions:
+    - key: cask.storage/role
+      operator: In
+      values:
+      - mover
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
     app.kubernetes.io/component: cask-replicas
     app.kubernetes.io/name: cask
   name: cask-replicas

@@ -125,3 +125,7 @@ status:
 ---
 {apiVersion: groupsnapshot.storage.k8s.io/v1, kind: VolumeGroupSnapshotContent, metadata: {name: foreign},
   spec: {driver: other, deletionPolicy: Retain, source: {volumeHandles: [x]}, volumeGroupSnapshotRef: {name: x, namespace: default}}}
+---
+{apiVersion: cask.storage/v1alpha1, kind: Volume, metadata: {name: standby, labels: {cask.storage/standby: Standby}}, spec: {size: 1Gi}}
+---
+{apiVersion: cask.storage/v1alpha1, kind: Volume, metadata: {name: attached}, spec: {size: 1Gi, attachment: {node: ready, id: a}}}

@@ -242,17 +242,19 @@ spec:
         {{ include "cask.cel.keeps" (list "variables.metadata" "variables.oldMetadata" "['labels', 'annotations', 'finalizers']") }}
       message: the operator may only mark a pod as Failed
       reason: Forbidden
-    - expression: variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
-      message: the operator may create and delete only the snapshots of ProtectionPolicies, which have the label cask.storage/policy
+    - expression: >-
+        variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue() ||
+        request.operation == 'CREATE' && variables.subject.metadata.?labels[?'cask.storage/replication'].hasValue()
+      message: the operator may create and delete only the snapshots of ProtectionPolicies, which have the label cask.storage/policy, and create those of Replications
       reason: Forbidden
 ---
-{{- /* The operator expands claims whose file systems fill up (internal/rules/growth). */}}
+{{- /* The operator expands claims whose file systems fill up (internal/rules/growth), and provisions those of standbys. */}}
 {{ include "cask.policy" (list . "cask-confine-claims") }}
 spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {operations: [UPDATE], apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims]}
+      - {operations: [CREATE, UPDATE], apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims]}
   matchConditions:
     - name: account
       expression: {{ include "cask.cel.from" (list . "cask-operator") }}
@@ -262,14 +264,37 @@ spec:
       expression: dyn(object)
     - name: old
       expression: dyn(oldObject)
+    - name: selectedNode
+      expression: "'volume.kubernetes.io/selected-node'"
+    - name: annotations
+      expression: variables.claim.metadata.?annotations.orValue({})
+    - name: oldAnnotations
+      expression: variables.old.metadata.?annotations.orValue({})
+    - name: selectsNode
+      expression: >-
+        request.operation == 'UPDATE' && variables.claim.spec == variables.old.spec && !has(variables.old.spec.volumeName) &&
+        variables.selectedNode in variables.annotations && !(variables.selectedNode in variables.oldAnnotations) &&
+        {{ include "cask.cel.changesOnly" (list "variables.claim.metadata" "variables.old.metadata" "['annotations', 'managedFields', 'resourceVersion']") }} &&
+        variables.annotations.all(k, k == variables.selectedNode || variables.oldAnnotations[?k] == variables.annotations[?k]) &&
+        variables.oldAnnotations.all(k, k in variables.annotations)
+    - name: expands
+      expression: request.operation == 'UPDATE' && !variables.selectsNode
   validations:
+    - expression: >-
+        request.operation != 'CREATE' ||
+        'cask.storage/standby-of' in variables.annotations &&
+        !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in variables.claim.spec)
+      message: the operator may create only the empty claims of a standby
+      reason: Forbidden
     {{- /* CEL does not see the driver of a claim. One that was bound by hand has no provisioner. */}}
     - expression: >-
+        !variables.expands ||
         variables.old.metadata.?annotations[?'volume.kubernetes.io/storage-provisioner'].orValue('') == 'csi.cask.storage' ||
         variables.old.metadata.?annotations[?'cask.storage/grow-to'].hasValue()
       message: the operator may expand only a claim that Cask has provisioned, or that has the annotation cask.storage/grow-to
       reason: Forbidden
     - expression: >-
+        !variables.expands ||
         {{ include "cask.cel.changesOnly" (list "variables.claim.metadata" "variables.old.metadata" "['managedFields', 'resourceVersion', 'generation']") }} &&
         {{ include "cask.cel.changesOnly" (list "variables.claim.spec" "variables.old.spec" "['resources']") }} &&
         {{ include "cask.cel.changesOnly" (list "variables.claim.spec.resources" "variables.old.spec.resources" "['requests']") }} &&
@@ -329,5 +354,47 @@ spec:
         (request.operation == 'UPDATE' || object.type == 'Opaque') &&
         object.metadata.name.matches({{ include "cask.cel.from" (list . "cask-operator") }} ? '-(auth|peers|reader)$|^cask-backup-key$' : '^cask-node-key$')
       message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader and cask-backup-key, and the CSI controller only cask-node-key, all of type Opaque
+      reason: Forbidden
+---
+{{- /*
+Earlier releases would attach a standby volume, which may be half written. They keep its label, and
+this policy outlasts a step back: kubectl apply removes nothing, and Helm keeps it like the CRDs.
+*/}}
+{{- $keep := ne (toString (.Values.crds).keep) "false" }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: cask-withhold-standbys
+  labels:
+    {{- include "cask.labels" (list . "cask-confine") | nindent 4 }}
+  {{- if $keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+  {{- end }}
+spec:
+  policyName: cask-withhold-standbys
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: cask-withhold-standbys
+  labels:
+    {{- include "cask.labels" (list . "cask-confine") | nindent 4 }}
+  {{- if $keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+        - {key: cask.storage/standby, operator: In, values: [Standby, Superseded]}
+    resourceRules:
+      - {operations: [UPDATE], apiGroups: [cask.storage], apiVersions: ["*"], resources: [volumes]}
+  validations:
+    - expression: "!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment == dyn(oldObject).spec.?attachment"
+      message: the volume is withheld by a Replication, and may be half written; run kubectl cask promote with a release that has replication
       reason: Forbidden
 {{- end }}

@@ -137,6 +137,40 @@ spec:
             matchLabels:
               {{- include "cask.selectorLabels" "cask-operator" | nindent 14 }}
 ---
+# The mover of a Replication takes orders from the operator, and serves points to standby volumes.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: cask-replication
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cask.labels" (list . "cask-replication") | nindent 4 }}
+spec:
+  podSelector:
+    matchExpressions:
+      - key: cask.storage/role
+        operator: In
+        values: [mover]
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 4502
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "cask.selectorLabels" "cask-operator" | nindent 14 }}
+    - ports: {{- /* Not every network plugin supports endPort. */}}
+        {{- range untilStep 4510 4542 1 }}
+        - {port: {{ . }}, protocol: TCP}
+        {{- end }}
+      from:
+        - podSelector:
+            matchExpressions:
+              - key: cask.storage/role
+                operator: In
+                values: [target]
+---
 # Replicas accept targets and replicas, and connect only to replicas.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

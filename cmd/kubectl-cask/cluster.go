@@ -23,6 +23,7 @@ import (
 var commands = []func(cl *cluster) *cobra.Command{
 	keygenCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
+	promoteCommand, demoteCommand, resyncCommand,
 	rebalanceCommand, preflightCommand, uninstallCommand,
 	undeleteCommand, purgeCommand, importCommand, exportCommand,
 }

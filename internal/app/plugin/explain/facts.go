@@ -24,7 +24,8 @@ type Facts struct {
 	Pools     []v1alpha1.StoragePool
 	Events    []corev1.Event // about Claim, PV and Volume, oldest first
 
-	VolumeBackups []v1alpha1.Backup // that this cluster has taken of Volume, newest first
+	VolumeBackups []v1alpha1.Backup     // that this cluster has taken of Volume, newest first
+	Replication   *v1alpha1.Replication // that Claim belongs to; nil when there is none
 
 	PodWarnings map[string]corev1.Event // the newest about each of Pods that is pending, by its name
 

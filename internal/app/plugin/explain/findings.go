@@ -28,6 +28,7 @@ func Findings(f *Facts) []Finding {
 		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
 		uploadFindings,
 		rollbackFindings, sourceFindings,
+		replicationFindings,
 		growthFindings,
 	} {
 		all = append(all, rule(f)...)

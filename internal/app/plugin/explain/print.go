@@ -57,6 +57,7 @@ func Write(w io.Writer, f *Facts) error {
 		p.volumeBackups(f)
 		p.source(f.Volume)
 		p.growth(f)
+		p.replication(f)
 		p.conditions(f)
 	}
 	p.events(f)

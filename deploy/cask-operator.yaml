@@ -3969,6 +3969,7 @@ rules:
   resources:
   - persistentvolumeclaims
   verbs:
+  - create
   - get
   - list
   - patch
@@ -4016,7 +4017,6 @@ rules:
   - cask.storage
   resources:
   - backups
-  - snapshots
   verbs:
   - delete
   - get
@@ -4031,6 +4031,7 @@ rules:
   - backupstores/finalizers
   - backupstores/status
   - protectionpolicies/status
+  - replications/status
   - snapshots/status
   - storagepools/finalizers
   - storagepools/status
@@ -4043,9 +4044,21 @@ rules:
   resources:
   - backupstores
   - protectionpolicies
+  - replications
   verbs:
   - get
   - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots
+  verbs:
+  - create
+  - delete
+  - get
+  - list
+  - update
   - watch
 - apiGroups:
   - cask.storage
@@ -5003,8 +5016,9 @@ spec:
     message: the operator may only mark a pod as Failed
     reason: Forbidden
   - expression: variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
+      || request.operation == 'CREATE' && variables.subject.metadata.?labels[?'cask.storage/replication'].hasValue()
     message: the operator may create and delete only the snapshots of ProtectionPolicies,
-      which have the label cask.storage/policy
+      which have the label cask.storage/policy, and create those of Replications
     reason: Forbidden
   variables:
   - expression: request.resource.resource
@@ -5061,32 +5075,38 @@ spec:
       apiVersions:
       - v1
       operations:
+      - CREATE
       - UPDATE
       resources:
       - persistentvolumeclaims
   validations:
-  - expression: variables.old.metadata.?annotations[?'volume.kubernetes.io/storage-provisioner'].orValue('')
-      == 'csi.cask.storage' || variables.old.metadata.?annotations[?'cask.storage/grow-to'].hasValue()
+  - expression: request.operation != 'CREATE' || 'cask.storage/standby-of' in variables.annotations
+      && !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in
+      variables.claim.spec)
+    message: the operator may create only the empty claims of a standby
+    reason: Forbidden
+  - expression: '!variables.expands || variables.old.metadata.?annotations[?''volume.kubernetes.io/storage-provisioner''].orValue('''')
+      == ''csi.cask.storage'' || variables.old.metadata.?annotations[?''cask.storage/grow-to''].hasValue()'
     message: the operator may expand only a claim that Cask has provisioned, or that
       has the annotation cask.storage/grow-to
     reason: Forbidden
-  - expression: (variables.claim.metadata.map(f, f) + variables.old.metadata.map(f,
-      f)).filter(f, !(f in ['managedFields', 'resourceVersion', 'generation'])).all(f,
-      variables.claim.metadata[?f].orValue(dyn('')) == variables.old.metadata[?f].orValue(dyn(''))
-      || [variables.claim.metadata[?f].orValue(dyn('')), variables.old.metadata[?f].orValue(dyn(''))].all(value,
+  - expression: '!variables.expands || (variables.claim.metadata.map(f, f) + variables.old.metadata.map(f,
+      f)).filter(f, !(f in [''managedFields'', ''resourceVersion'', ''generation''])).all(f,
+      variables.claim.metadata[?f].orValue(dyn('''')) == variables.old.metadata[?f].orValue(dyn(''''))
+      || [variables.claim.metadata[?f].orValue(dyn('''')), variables.old.metadata[?f].orValue(dyn(''''))].all(value,
       value in variables.empty)) && (variables.claim.spec.map(f, f) + variables.old.spec.map(f,
-      f)).filter(f, !(f in ['resources'])).all(f, variables.claim.spec[?f].orValue(dyn(''))
-      == variables.old.spec[?f].orValue(dyn('')) || [variables.claim.spec[?f].orValue(dyn('')),
-      variables.old.spec[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      f)).filter(f, !(f in [''resources''])).all(f, variables.claim.spec[?f].orValue(dyn(''''))
+      == variables.old.spec[?f].orValue(dyn('''')) || [variables.claim.spec[?f].orValue(dyn('''')),
+      variables.old.spec[?f].orValue(dyn(''''))].all(value, value in variables.empty))
       && (variables.claim.spec.resources.map(f, f) + variables.old.spec.resources.map(f,
-      f)).filter(f, !(f in ['requests'])).all(f, variables.claim.spec.resources[?f].orValue(dyn(''))
-      == variables.old.spec.resources[?f].orValue(dyn('')) || [variables.claim.spec.resources[?f].orValue(dyn('')),
-      variables.old.spec.resources[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      f)).filter(f, !(f in [''requests''])).all(f, variables.claim.spec.resources[?f].orValue(dyn(''''))
+      == variables.old.spec.resources[?f].orValue(dyn('''')) || [variables.claim.spec.resources[?f].orValue(dyn('''')),
+      variables.old.spec.resources[?f].orValue(dyn(''''))].all(value, value in variables.empty))
       && (variables.claim.spec.resources.requests.map(f, f) + variables.old.spec.resources.requests.map(f,
-      f)).filter(f, !(f in ['storage'])).all(f, variables.claim.spec.resources.requests[?f].orValue(dyn(''))
-      == variables.old.spec.resources.requests[?f].orValue(dyn('')) || [variables.claim.spec.resources.requests[?f].orValue(dyn('')),
-      variables.old.spec.resources.requests[?f].orValue(dyn(''))].all(value, value
-      in variables.empty)) && !quantity(string(variables.claim.spec.resources.requests.storage)).isLessThan(quantity(string(variables.old.spec.resources.requests.storage)))
+      f)).filter(f, !(f in [''storage''])).all(f, variables.claim.spec.resources.requests[?f].orValue(dyn(''''))
+      == variables.old.spec.resources.requests[?f].orValue(dyn('''')) || [variables.claim.spec.resources.requests[?f].orValue(dyn('''')),
+      variables.old.spec.resources.requests[?f].orValue(dyn(''''))].all(value, value
+      in variables.empty)) && !quantity(string(variables.claim.spec.resources.requests.storage)).isLessThan(quantity(string(variables.old.spec.resources.requests.storage)))'
     message: on a claim the operator may only raise spec.resources.requests.storage
     reason: Forbidden
   variables:
@@ -5102,6 +5122,24 @@ spec:
     name: claim
   - expression: dyn(oldObject)
     name: old
+  - expression: '''volume.kubernetes.io/selected-node'''
+    name: selectedNode
+  - expression: variables.claim.metadata.?annotations.orValue({})
+    name: annotations
+  - expression: variables.old.metadata.?annotations.orValue({})
+    name: oldAnnotations
+  - expression: request.operation == 'UPDATE' && variables.claim.spec == variables.old.spec
+      && !has(variables.old.spec.volumeName) && variables.selectedNode in variables.annotations
+      && !(variables.selectedNode in variables.oldAnnotations) && (variables.claim.metadata.map(f,
+      f) + variables.old.metadata.map(f, f)).filter(f, !(f in ['annotations', 'managedFields',
+      'resourceVersion'])).all(f, variables.claim.metadata[?f].orValue(dyn('')) ==
+      variables.old.metadata[?f].orValue(dyn('')) || [variables.claim.metadata[?f].orValue(dyn('')),
+      variables.old.metadata[?f].orValue(dyn(''))].all(value, value in variables.empty))
+      && variables.annotations.all(k, k == variables.selectedNode || variables.oldAnnotations[?k]
+      == variables.annotations[?k]) && variables.oldAnnotations.all(k, k in variables.annotations)
+    name: selectsNode
+  - expression: request.operation == 'UPDATE' && !variables.selectsNode
+    name: expands
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -5230,6 +5268,40 @@ spec:
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  annotations: {}
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-withhold-standbys
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - key: cask.storage/standby
+        operator: In
+        values:
+        - Standby
+        - Superseded
+    resourceRules:
+    - apiGroups:
+      - cask.storage
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumes
+  validations:
+  - expression: '!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment
+      == dyn(oldObject).spec.?attachment'
+    message: the volume is withheld by a Replication, and may be half written; run
+      kubectl cask promote with a release that has replication
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   labels:
@@ -5310,6 +5382,19 @@ metadata:
   name: cask-confine-secrets
 spec:
   policyName: cask-confine-secrets
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  annotations: {}
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-withhold-standbys
+spec:
+  policyName: cask-withhold-standbys
   validationActions:
   - Deny
 ---

@@ -22,6 +22,10 @@ const (
 	hurryFor = 30 * time.Second // after that a round is a long one
 )
 
+// deletedPoints is how many points stay readable after spec.keep, for those who still read them. Each
+// makes every manifest larger.
+const deletedPoints = 360
+
 // pass is one decision.
 type pass struct {
 	state
@@ -61,7 +65,7 @@ func decide(s state) plan {
 	p.dropSnapshots()
 	p.listClaims()
 	p.setConditions()
-	p.order.Site, p.order.Keep = p.st.Site, int(r.Spec.Keep)
+	p.order.Site, p.order.Keep, p.order.KeepDeleted = p.st.Site, int(r.Spec.Keep), deletedPoints*r.Interval()
 	return p.plan
 }
 
@@ -145,12 +149,14 @@ func (p *pass) readHead() {
 		return
 	}
 	head, seen, namespace := p.head, p.st.Stored, p.replication.Namespace
-	p.foreign = head.Number > 0 && !p.isOrigin() && !slices.Contains(head.Namespaces, namespace)
+	p.foreign = head.Owner != "" && !p.owns() && !p.isOrigin() && !slices.Contains(head.Namespaces, namespace)
 	if seen != nil {
 		older := head.Number < seen.Number || head.Number == seen.Number && head.ID != seen.ID
 		p.behind = head.Number == 0 || head.History == seen.History && older
 	}
 	switch {
+	case p.foreign && head.Number == 0:
+		p.problem("NoSeries", "the primary has not published its first point yet")
 	case p.foreign:
 		p.problem("NotShared", "the primary does not share %s with namespace %s; add that to its spec.shareWith", p.replication.Origin(), namespace)
 	case head.Number > 0 && !p.behind:

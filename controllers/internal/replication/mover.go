@@ -175,9 +175,10 @@ func (r *Reconciler) send(ctx context.Context, s *state, o *orders.Order) (order
 	return report, err
 }
 
-// sendOrder sends an order that the mover does not have yet.
+// sendOrder sends an order that the mover does not have yet. One that was decided without the head
+// has no put, and must not end a long upload.
 func (r *Reconciler) sendOrder(ctx context.Context, s state, o orders.Order) error {
-	if _, reachable := r.keys.Load(moverName(labelOfObject(s.replication))); !reachable || s.report.Order == o.Digest() || s.mover.orders == "" {
+	if s.report.Head == nil || s.report.Order == o.Digest() {
 		return nil
 	}
 	for _, a := range o.Accesses() {

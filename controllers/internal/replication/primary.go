@@ -164,7 +164,7 @@ func (p *pass) beginPoint(members []claim, point v1alpha1.ReplicationPoint) {
 // publish orders the put of the round's point, once its snapshots are taken.
 func (p *pass) publish() {
 	round := p.st.Round
-	if p.report.FailedID == round.ID {
+	if p.report.EndedID == round.ID {
 		p.failRound("%s", p.report.Failure)
 		return
 	}

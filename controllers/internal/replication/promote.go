@@ -51,7 +51,7 @@ func (p *pass) takeSeries() bool {
 // orderTakeover has the mover take the series from its present owner.
 func (p *pass) orderTakeover() {
 	t := p.st.Takeover
-	if p.report.FailedID == t.ID { // the old primary may have been faster
+	if p.report.EndedID == t.ID { // the old primary may have been faster
 		p.problem("TakeoverFailed", "%s", p.report.Failure)
 		t.ID = p.newID()
 	}

@@ -224,11 +224,11 @@ func (s *site) reconcile(works func() bool) {
 	for _, k := range todo.keep {
 		s.kept[k.name] = k
 	}
-	if todo.order.Digest() != s.report.Order && works() {
-		if h := s.report.Head; todo.order.Put != nil && (h == nil || h.Owner != "" && h.Owner != todo.order.Site) {
+	if s.report.Head != nil && todo.order.Digest() != s.report.Order && works() {
+		if h := s.report.Head; todo.order.Put != nil && h.Owner != "" && h.Owner != todo.order.Site {
 			s.fail("site %s publishes although it does not own the series", s.name)
 		}
-		s.order, s.report.Order, s.report.FailedID = todo.order, todo.order.Digest(), ""
+		s.order, s.report.Order, s.report.EndedID = todo.order, todo.order.Digest(), ""
 	}
 }
 
@@ -374,7 +374,7 @@ func (s *site) runMover() {
 		return
 	}
 	if failed := s.execute(s.order); failed != "" {
-		s.report.FailedID, s.report.Failure = failed, "refused"
+		s.report.EndedID, s.report.Failure = failed, "refused"
 	}
 	s.order.Put, s.order.Takeover = nil, nil
 	s.report.Head, s.report.Reason = s.bucket.head(), ""

@@ -34,6 +34,7 @@ rules:
   resources:
   - persistentvolumeclaims
   verbs:
+  - create
   - get
   - list
   - patch
@@ -81,7 +82,6 @@ rules:
   - cask.storage
   resources:
   - backups
-  - snapshots
   verbs:
   - delete
   - get
@@ -96,6 +96,7 @@ rules:
   - backupstores/finalizers
   - backupstores/status
   - protectionpolicies/status
+  - replications/status
   - snapshots/status
   - storagepools/finalizers
   - storagepools/status
@@ -108,9 +109,21 @@ rules:
   resources:
   - backupstores
   - protectionpolicies
+  - replications
   verbs:
   - get
   - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - snapshots
+  verbs:
+  - create
+  - delete
+  - get
+  - list
+  - update
   - watch
 - apiGroups:
   - cask.storage

@@ -2,7 +2,9 @@ package moverd
 
 import (
 	"github.com/cask-storage/cask/internal/app/moverd/keep"
+	"github.com/cask-storage/cask/internal/app/moverd/replicate"
 	"github.com/cask-storage/cask/internal/app/moverd/task"
+	"github.com/cask-storage/cask/internal/backup/orders"
 	"github.com/cask-storage/cask/internal/rules/mover"
 )
 
@@ -12,4 +14,5 @@ var commands = map[string]task.Command{
 	mover.CommandUpload:   keep.Upload,
 	mover.CommandDescribe: keep.Describe,
 	mover.CommandMaintain: keep.Maintain,
+	orders.Command:        replicate.Run,
 }

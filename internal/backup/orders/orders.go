@@ -129,11 +129,13 @@ type Served struct {
 
 // Order is all that the mover is to do now. Work on an earlier one stops.
 type Order struct {
-	Site     string    `json:"site"`
-	Keep     int       `json:"keep"` // points
-	Put      *Put      `json:"put,omitempty"`
-	Takeover *Takeover `json:"takeover,omitempty"`
-	Serving  *Serving  `json:"serving,omitempty"`
+	Site string `json:"site"`
+	Keep int    `json:"keep"` // points
+	// KeepDeleted bounds how long older points can still be read, besides the store's own setting.
+	KeepDeleted time.Duration `json:"keepDeleted"`
+	Put         *Put          `json:"put,omitempty"`
+	Takeover    *Takeover     `json:"takeover,omitempty"`
+	Serving     *Serving      `json:"serving,omitempty"`
 }
 
 // Digest identifies an order. Its keys do not count, so the operator reads them only to send it.
@@ -166,14 +168,15 @@ func (o Order) Accesses() (all []*Access) {
 // Report is what the mover knows.
 type Report struct {
 	// Head is nil if the store has not answered the last time. Reason and Message then say why.
-	Head    *Head `json:"head,omitempty"`
+	Head    *Head  `json:"head,omitempty"`
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
 
 	Order string `json:"order,omitempty"` // Digest of the present one
-	// FailedID is that of the present Put or Takeover if it has failed. Head was read after that.
-	FailedID string `json:"failedID,omitempty"`
-	Failure  string `json:"failure,omitempty"`
+	// EndedID is that of the last Put or Takeover that has ended. Head was read after that. If Head
+	// does not show its effect, Failure says why.
+	EndedID string `json:"endedID,omitempty"`
+	Failure string `json:"failure,omitempty"`
 	// Stalled says why a target cannot read its point now, or why old data is not deleted.
 	Stalled string `json:"stalled,omitempty"`
 }

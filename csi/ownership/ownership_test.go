@@ -29,6 +29,8 @@ func TestDetached(t *testing.T) {
 	left.Spec.Readers = left.Spec.Readers[:1]
 	attached.Spec.Attachment = &v1alpha1.VolumeAttachment{Node: "n"}
 	withdrawn.Annotations = map[string]string{v1alpha1.AnnotationFenced: "{}"}
+	superseded := free.DeepCopy()
+	superseded.Labels = map[string]string{v1alpha1.LabelStandby: v1alpha1.PhaseSuperseded}
 	for name, c := range map[string]struct {
 		objects []client.Object
 		want    bool
@@ -39,6 +41,7 @@ func TestDetached(t *testing.T) {
 		"reader, Node is new":     {[]client.Object{shared, nodeWith("other-v")}, false},
 		"only other readers":      {[]client.Object{left, nodeWith("other-v")}, true},
 		"withdrawn":               {[]client.Object{withdrawn, nodeWith("other-v")}, false},
+		"superseded":              {[]client.Object{superseded, nodeWith("v")}, true},
 		"attachment edited away":  {[]client.Object{free, nodeWith("v")}, false},
 		"Volume object lost":      {[]client.Object{nodeWith("v")}, false},
 		"Node object lost":        {[]client.Object{free}, false},

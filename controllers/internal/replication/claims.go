@@ -97,6 +97,15 @@ func (p *pass) dismiss(v *v1alpha1.Volume) {
 	})
 }
 
+// dismissUnclaimed lets a volume sleep whose claim is gone. It stays withheld if it is.
+func (p *pass) dismissUnclaimed() {
+	for i := range p.labelled {
+		if v := &p.labelled[i]; len(p.filterClaims(func(c claim) bool { return c.volume.Name == v.Name })) == 0 {
+			p.edit(v, func(v *v1alpha1.Volume) { delete(v.Labels, v1alpha1.LabelReplication) })
+		}
+	}
+}
+
 // isOurs reports whether a claim has this Replication's label or mark.
 func (p *pass) isOurs(c claim) bool {
 	return p.isMarked(c) || c.volume.Labels[v1alpha1.LabelReplication] == p.label

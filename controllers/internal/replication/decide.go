@@ -63,6 +63,7 @@ func decide(s state) plan {
 		p.again = max(p.again, idlePoll/2)
 	}
 	p.dropSnapshots()
+	p.dismissUnclaimed()
 	p.listClaims()
 	p.setConditions()
 	p.order.Site, p.order.Keep, p.order.KeepDeleted = p.st.Site, int(r.Spec.Keep), deletedPoints*r.Interval()

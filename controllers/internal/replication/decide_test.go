@@ -281,3 +281,30 @@ func TestRoundsDoNotQueue(t *testing.T) {
 		w.fail("there are %d Snapshots, and the lag is %v", len(a.snapshots), a.replication.Lag(w.now))
 	}
 }
+
+func TestPromotionGoesOnWithoutTheStore(t *testing.T) {
+	w, a, b := startSites(t)
+	a.cutOff = true
+	b.ask(force)
+	for b.status().Round == nil || b.status().Round.Purpose != v1alpha1.PurposePromote {
+		b.runMover()
+		b.reconcile(always)
+	}
+	b.cutOff = true
+	w.run(10)
+	b.expect(v1alpha1.PhasePromoting, "StoreUnavailable")
+	b.ask(local)
+	w.run(10)
+	b.expect(v1alpha1.PhasePrimary, "StoreUnavailable")
+}
+
+func TestVolumeWithoutClaimMaySleep(t *testing.T) {
+	_, a, _ := startSites(t)
+	gone := a.volumes["wal"].Volume
+	a.deleteClaim("wal")
+	s := a.gather()
+	s.labelled = []v1alpha1.Volume{*gone, *a.volumes["data"].Volume}
+	if edits := decide(s).volumes; len(edits) != 1 || edits[0].to.Name != gone.Name || edits[0].to.Labels[v1alpha1.LabelReplication] != "" {
+		t.Errorf("the edits are %+v", edits)
+	}
+}

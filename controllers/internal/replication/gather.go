@@ -37,7 +37,11 @@ func (r *Reconciler) gather(ctx context.Context, o *v1alpha1.Replication) (s sta
 	if err := r.Client.List(ctx, &snapshots, client.MatchingFields{indexLabel: labelOfObject(o)}); err != nil {
 		return s, err
 	}
-	s.snapshots, s.now = snapshots.Items, time.Now()
+	var volumes v1alpha1.VolumeList
+	if err := r.Client.List(ctx, &volumes, client.MatchingFields{indexLabel: labelOfObject(o)}); err != nil {
+		return s, err
+	}
+	s.snapshots, s.labelled, s.now = snapshots.Items, volumes.Items, time.Now()
 	if o.Status.Phase == v1alpha1.PhaseResyncing {
 		s.kept = r.listKept(ctx, o)
 	}

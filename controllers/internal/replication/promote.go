@@ -73,7 +73,7 @@ func (p *pass) applyOwnPoint() {
 		p.abortPromotion("this site has no complete point")
 		return
 	}
-	if round := p.st.Round; round != nil && round.Purpose == v1alpha1.PurposePromote && round.ID == point.ID {
+	if round := p.st.Round; round != nil && round.Purpose == v1alpha1.PurposePromote {
 		return
 	}
 	if p.st.Round = nil; !p.isDue() {

@@ -85,6 +85,9 @@ func (p *pass) forcePromotion(t *v1alpha1.ReplicationTakeover) (refused string) 
 	if t.Local && have.Phase == v1alpha1.PhaseStandby && !p.isTaken(p.st.Point) {
 		return "this site has no complete point, so it needs the store"
 	}
+	if t.Local && !have.Local {
+		p.st.Round = nil // it may wait for the store
+	}
 	have.Force, have.Local, p.st.Next = have.Force || t.Force, have.Local || t.Local, nil
 	return ""
 }

@@ -135,8 +135,7 @@ func (p *pass) createClaim(m orders.Member) {
 // selectNode does what the scheduler does for a class with WaitForFirstConsumer. The mover's node
 // is one that can run pods.
 func (p *pass) selectNode(pvc *corev1.PersistentVolumeClaim) {
-	waits := pvc.Spec.VolumeName == "" && pvc.Annotations[annotationSelectedNode] == "" && pvc.Annotations["volume.kubernetes.io/storage-provisioner"] == ""
-	if waits && p.mover.node != "" {
+	if pvc.Spec.VolumeName == "" && pvc.Annotations[annotationSelectedNode] == "" && p.mover.node != "" {
 		next := pvc.DeepCopy()
 		metav1.SetMetaDataAnnotation(&next.ObjectMeta, annotationSelectedNode, p.mover.node)
 		p.patch = append(p.patch, claimEdit{pvc, next})

@@ -19,6 +19,7 @@ type state struct {
 	replication *v1alpha1.Replication
 	claims      []claim             // all of the namespace, by name
 	snapshots   []v1alpha1.Snapshot // with the Replication's label
+	labelled    []v1alpha1.Volume   // that have it
 	kept        map[string]kept     // its VolumeSnapshots by name; read only during a resync
 	report      orders.Report       // also says why there is no mover
 	mover       moverPlace

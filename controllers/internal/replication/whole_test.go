@@ -169,7 +169,9 @@ func (s *realSite) resize(d data, name string, size int) {
 	waittest.For(s.t, "the volume has its size", func() bool { return s.device(name).Size() == uint64(size) })
 }
 
-func (s *realSite) volumeOf(claim string) *realVolume { return s.volume(s.claim(claim).Spec.VolumeName) }
+func (s *realSite) volumeOf(claim string) *realVolume {
+	return s.volume(s.claim(claim).Spec.VolumeName)
+}
 
 func (s *realSite) device(claim string) (d device) {
 	v := s.volumeOf(claim)

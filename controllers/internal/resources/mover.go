@@ -129,7 +129,7 @@ func (s Settings) moverSpec(m Mover) corev1.PodSpec {
 		Volumes:                       slices.Clone(m.Volumes),
 	}
 	if m.Serves {
-		pod.PriorityClassName = s.VolumePriority
+		pod.PriorityClassName, pod.Tolerations = s.VolumePriority, s.tolerations(servingMoverTolerations())
 	}
 	mount := func(name, dir string, source corev1.VolumeSource) {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: source})

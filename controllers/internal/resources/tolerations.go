@@ -13,3 +13,13 @@ func targetTolerations() []corev1.Toleration {
 		{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute},
 	}
 }
+
+// servingMoverTolerations have a mover leave a lost node soon. Kubernetes would wait five minutes,
+// and a second mover does no harm.
+func servingMoverTolerations() []corev1.Toleration {
+	all := targetTolerations()
+	for i := range all {
+		all[i].TolerationSeconds = new(int64(15))
+	}
+	return all
+}

@@ -74,7 +74,7 @@ func reportUninstall(s *removal.State, version string, found []findings.Finding)
 // gatherProtection finds the CRDs, and whether an uninstall would keep them.
 func (r *reader) gatherProtection(ctx context.Context, s *removal.State) {
 	keptByHelm := false
-	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies", "backupstores", "backups"} {
+	for _, resource := range []string{"volumes", "storagepools", "snapshots", "protectionpolicies", "backupstores", "backups", "replications"} {
 		crd, found := r.getMetadata(ctx, kindCRD, client.ObjectKey{Name: resource + "." + v1alpha1.GroupVersion.Group})
 		if found != present {
 			continue

@@ -109,7 +109,7 @@ start_cluster() {
     $LAB revive
     $LAB load "${ARCHIVES[@]}"
   else
-    $LAB up 3 "${ARCHIVES[@]}"
+    $LAB up "${CASK_LAB_NODES:-3}" "${ARCHIVES[@]}"
   fi
 }
 
@@ -221,11 +221,16 @@ up() {
   cluster
 }
 
-cluster() {
+# bare leaves a cluster with Cask and a pool, and no application.
+bare() {
   build
   use_cluster
   start_cluster
   install_cask
+}
+
+cluster() {
+  bare
   start_example
   start_load
   kill_node
@@ -244,10 +249,10 @@ down() {
 }
 
 case ${1:-} in
-up | cluster)
+up | cluster | bare)
   trap failed ERR
   "$1"
   ;;
 down) down ;;
-*) die "usage: demo.sh up|cluster|down" ;;
+*) die "usage: demo.sh up|cluster|bare|down" ;;
 esac

@@ -21,7 +21,7 @@ type memberWrite struct {
 	startRoot, baseRoot index.Root
 	root                index.Root // the result
 	complete            bool       // the cursor lists all that is allocated, and the other blocks are zero
-	cursor              extentCursor
+	cursor, allocated   *extentCursor
 	pipeline            *pipeline
 	frame               []byte // blocks that are not in a part yet
 }
@@ -81,11 +81,12 @@ func (m *memberWrite) loadRoots(ctx context.Context) (err error) {
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return err
 	}
-	m.cursor = extentCursor{list: m.changes, size: m.source.Size}
+	m.cursor, m.allocated = &extentCursor{list: m.changes, size: m.source.Size}, &extentCursor{list: m.source.Allocated, size: m.source.Size}
+	if m.source.Allocated == nil {
+		m.allocated.list = listOf(block.Set{{Len: m.source.Size}})
+	}
 	if m.complete = err != nil || m.changes == nil; m.complete {
-		if m.cursor.list, m.baseRoot, m.unchanged = m.source.Allocated, m.startRoot, false; m.cursor.list == nil {
-			m.cursor.list = listOf(block.Set{{Len: m.source.Size}})
-		}
+		m.cursor, m.baseRoot, m.unchanged = m.allocated, m.startRoot, false
 	}
 	m.root = index.Root{}
 	maps.Copy(m.root, m.startRoot)

@@ -83,7 +83,7 @@ func (c *extentCursor) take(ctx context.Context, segment uint32) (*index.Bitmap,
 	start := index.Offset(segment, 0)
 	end := min(start+index.SegmentSize, c.size)
 	for c.list != nil && c.next < end {
-		if err := c.readPage(ctx); err != nil {
+		if err := c.readPage(ctx, start); err != nil {
 			return nil, err
 		}
 	}
@@ -103,7 +103,8 @@ func (c *extentCursor) take(ctx context.Context, segment uint32) (*index.Bitmap,
 	return &blocks, nil
 }
 
-func (c *extentCursor) readPage(ctx context.Context) error {
+// readPage leaves out what ends before byte from.
+func (c *extentCursor) readPage(ctx context.Context, from uint64) error {
 	page, next, err := c.list(ctx, c.next)
 	if err != nil {
 		return fmt.Errorf("list the blocks of the snapshot: %w", err)
@@ -112,8 +113,8 @@ func (c *extentCursor) readPage(ctx context.Context) error {
 		return fmt.Errorf("%w: the list of the snapshot's blocks goes back from byte %d to %d", ErrInvalid, c.next, next)
 	}
 	for _, e := range page {
-		if e.Off < c.size {
-			c.pending = append(c.pending, block.Extent{Off: e.Off, Len: min(e.Len, c.size-e.Off)})
+		if e.Len = min(e.Len, c.size-min(e.Off, c.size)); e.End() > from {
+			c.pending = append(c.pending, e)
 		}
 	}
 	if c.pending, c.next = block.SetOf(c.pending...), next; next == 0 {

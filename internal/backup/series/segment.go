@@ -36,23 +36,16 @@ func (w *write) isDamaged(id pack.ID) bool {
 // plan starts to read the blocks that may differ from the old index.
 func (s *segmentWrite) plan(ctx context.Context, base index.Segment) error {
 	needsView := s.old.Unknown || s.old.Lost > 0 || len(s.old.Runs) > 0 && (s.complete || s.inspect)
-	fromDraft := base.Unknown || !slices.Equal(base.Runs, s.old.Runs)
-	if !needsView && !fromDraft && !s.cursor.mayHaveBefore(index.Offset(s.number+1, 0)) {
+	needsView = needsView || s.differsFrom(base)
+	if !needsView && !s.cursor.mayHaveBefore(index.Offset(s.number+1, 0)) {
 		return nil
 	}
 	blocks, err := s.cursor.take(ctx, s.number)
 	if err != nil {
 		return err
 	}
-	if fromDraft && !s.complete {
-		differing, err := s.objects.index.Diff(ctx, base, s.old)
-		if err != nil {
-			return err
-		}
-		blocks.Add(differing)
-	}
-	if needsView || fromDraft || s.isWorthLookup(blocks.Count()) {
-		if err := s.loadView(ctx, blocks); err != nil {
+	if needsView || s.isWorthLookup(blocks.Count()) {
+		if blocks, err = s.lookUp(ctx, base, blocks); err != nil {
 			return err
 		}
 	}
@@ -62,6 +55,11 @@ func (s *segmentWrite) plan(ctx context.Context, base index.Segment) error {
 		}
 	}
 	return s.pipeline.then(func() error { return s.finish(ctx) })
+}
+
+// differsFrom reports whether a draft has changed the segment since the point that the list of changes refers to.
+func (s *segmentWrite) differsFrom(base index.Segment) bool {
+	return base.Unknown || !slices.Equal(base.Runs, s.old.Runs)
 }
 
 func (s *segmentWrite) isWorthLookup(blocks int) bool {
@@ -77,25 +75,35 @@ func (s *segmentWrite) isWorthLookup(blocks int) bool {
 	return false
 }
 
-// loadView reads the old index, and adds the blocks that it cannot provide.
-func (s *segmentWrite) loadView(ctx context.Context, blocks *index.Bitmap) error {
+// lookUp reads the old index. It returns the listed blocks, and those that the old index cannot provide.
+func (s *segmentWrite) lookUp(ctx context.Context, base index.Segment, blocks *index.Bitmap) (*index.Bitmap, error) {
 	view, err := s.objects.index.View(ctx, s.old)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.view = &view
 	s.replace = view.Damage != nil || slices.ContainsFunc(s.old.Runs, func(r index.Run) bool { return s.isDamaged(r.Ref.Object) })
-	if s.complete {
-		for n := range view.Allocated().Without(blocks).Blocks() {
-			s.cleared = append(s.cleared, index.Entry{Block: n, Slot: index.Zero})
+	if !s.complete {
+		differing := &index.Bitmap{}
+		if s.differsFrom(base) {
+			if differing, err = s.objects.index.Diff(ctx, base, s.old); err != nil {
+				return nil, err
+			}
 		}
-		return nil
+		if view.Damage == nil && differing.Count() < index.SegmentBlocks {
+			blocks.Add(differing)
+			blocks.Add(view.Select(func(e index.Entry) bool { return !s.isUsable(e) }))
+			return blocks, nil
+		}
+		if blocks, err = s.allocated.take(ctx, s.number); err != nil { // the list of changes is of no use here
+			return nil, err
+		}
 	}
-	blocks.Add(view.Select(func(e index.Entry) bool { return !s.isUsable(e) }))
-	if view.Damage != nil {
-		blocks.Add(index.All().Without(view.Select(s.isUsable)))
+	stored := view.Select(func(e index.Entry) bool { return e.Slot != index.Zero })
+	for n := range stored.Without(blocks).Blocks() {
+		s.cleared = append(s.cleared, index.Entry{Block: n, Slot: index.Zero})
 	}
-	return nil
+	return blocks, nil
 }
 
 func (s *segmentWrite) isUsable(e index.Entry) bool {

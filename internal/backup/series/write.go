@@ -32,9 +32,6 @@ func (s *Series) Write(ctx context.Context, r Request) (Point, error) {
 	if !s.options.Keys.CanWrite() {
 		return Point{}, fmt.Errorf("%w: a backup needs a recipient, and the cluster's key or a private key", ErrKey)
 	}
-	if s.options.AsOf != 0 {
-		return Point{}, s.readOnly()
-	}
 	for inspect, conflict := false, error(nil); ; {
 		h, o, err := s.loadOrCreate(ctx, r.Owner)
 		if err == nil && h.skipped() > 1 {

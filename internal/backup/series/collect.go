@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/internal/backup/bucket"
-	"github.com/cask-storage/cask/internal/backup/series/internal/pack"
 )
 
 // DefaultGrace is the age at which Collect deletes an object that nothing refers to.
@@ -34,7 +33,7 @@ func (s *Series) Collect(ctx context.Context, grace time.Duration) (Collected, e
 	if grace < 0 {
 		return Collected{}, fmt.Errorf("%w: objects cannot be kept for %v", ErrInvalid, grace)
 	}
-	h, o, err := s.loadUnlocked(ctx)
+	h, o, err := s.loadWritable(ctx)
 	if err != nil {
 		return Collected{}, err
 	}
@@ -62,11 +61,7 @@ func (s *Series) Collect(ctx context.Context, grace time.Duration) (Collected, e
 	if err := c.sweep(ctx, h, used); err != nil {
 		return c.result, err
 	}
-	sizes := map[pack.ID]int64{}
-	for _, p := range parts {
-		sizes[p.id] = p.size
-	}
-	if err := s.planResend(ctx, h, o, chooseSparse(used.parts, sizes)); err != nil {
+	if err := s.planResend(ctx, h, o, parts); err != nil {
 		return c.result, err
 	}
 	return c.result, s.pruneManifests(ctx, h.Number)
@@ -117,7 +112,7 @@ func (c *collection) sweep(ctx context.Context, h *head, used survey) error {
 	var garbage []storedPack
 	for _, p := range c.packs {
 		c.result.Stored += p.size
-		if _, isPart := used.parts[p.id]; !isPart && !used.index[p.id] && c.isOld(p) && p.id.Begun < min(c.floor, h.Floor) {
+		if !used.parts[p.id] && !used.index[p.id] && c.isOld(p) && p.id.Begun < min(c.floor, h.Floor) {
 			garbage = append(garbage, p)
 		}
 	}

@@ -27,14 +27,23 @@ var (
 // contains its own earlier result. It returns errUnchanged if there is nothing to store.
 type change func(m *manifest, now time.Time) error
 
+// loadWritable is loadUnlocked for operations that change the bucket.
+func (s *Series) loadWritable(ctx context.Context) (*head, *objects, error) {
+	if s.options.AsOf != 0 {
+		return nil, nil, fmt.Errorf("%w: series %s is open at manifest %d, only for reading", ErrInvalid, s.name, s.options.AsOf)
+	}
+	return s.loadUnlocked(ctx)
+}
+
 // update stores a change as the next manifest.
 func (s *Series) update(ctx context.Context, edit change) (*head, error) {
+	var next *manifest
 	for range maxAttempts {
-		h, o, err := s.loadUnlocked(ctx)
+		h, o, err := s.loadWritable(ctx)
 		if err != nil {
 			return nil, err
 		}
-		next := h.clone()
+		next = h.clone()
 		next.Number = h.last + 1
 		if h.skipped() > 1 { // see repeat
 			next.Floor, next.Rewrite = next.Number, next.Number
@@ -48,7 +57,8 @@ func (s *Series) update(ctx context.Context, edit change) (*head, error) {
 			return h, err
 		}
 	}
-	return nil, fmt.Errorf("%w: %s got a new manifest during each of %d attempts: try again", ErrConflict, s.name, maxAttempts)
+	return nil, fmt.Errorf("%w: %d attempts found their manifest's name taken, last %s: try again. If that object was deleted by hand, restore it",
+		ErrConflict, maxAttempts, s.manifestKey(next.Number))
 }
 
 // repeat stores the state again, so that the loss of one manifest cannot undo the last change.
@@ -75,7 +85,7 @@ func (s *Series) putManifest(ctx context.Context, parent *head, m *manifest, key
 	h, err := s.loadHead(ctx) // also after an error: only the answer may have been lost
 	stored := err == nil && h.last == m.Number && h.digest == sha256.Sum256(data)
 	switch {
-	case !stored && putErr != nil:
+	case putErr != nil && (err != nil || h.last < m.Number):
 		return nil, putErr
 	case err != nil:
 		return nil, err
@@ -91,14 +101,7 @@ func (s *Series) putManifest(ctx context.Context, parent *head, m *manifest, key
 	return h, nil
 }
 
-func (s *Series) readOnly() error {
-	return fmt.Errorf("%w: series %s is open at manifest %d, only for reading", ErrInvalid, s.name, s.options.AsOf)
-}
-
 func (s *Series) encodeManifest(m *manifest, key seriesKey) ([]byte, error) {
-	if s.options.AsOf != 0 {
-		return nil, s.readOnly()
-	}
 	m.Nonce = rand.Text()
 	s.options.Keys.wrapForCluster(m, key)
 	text, err := m.marshal()
@@ -159,7 +162,7 @@ func (s *Series) pruneManifests(ctx context.Context, newest uint64) error {
 
 // loadOrCreate stores the first manifest if there is none. It has the key, which the first objects need.
 func (s *Series) loadOrCreate(ctx context.Context, owner string) (*head, *objects, error) {
-	h, o, err := s.loadUnlocked(ctx)
+	h, o, err := s.loadWritable(ctx)
 	if !errors.Is(err, ErrNoSeries) {
 		return h, o, err
 	}

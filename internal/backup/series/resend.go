@@ -110,7 +110,7 @@ type partUse struct {
 func chooseSparse(uses map[pack.ID]partUse, sizes map[pack.ID]int64) map[pack.ID]int {
 	var sparse []pack.ID
 	for id, use := range uses {
-		if use.blocks > 0 && 2*use.bytes < sizes[id]-BlockSize { // the headers of a small part do not count as dead
+		if 2*use.bytes < sizes[id]-BlockSize { // the headers of a small part do not count as dead
 			sparse = append(sparse, id)
 		}
 	}
@@ -127,25 +127,26 @@ func chooseSparse(uses map[pack.ID]partUse, sizes map[pack.ID]int64) map[pack.ID
 	return ranks
 }
 
-// planResend stores a plan for the blocks that the newest point has in these parts.
-func (s *Series) planResend(ctx context.Context, h *head, o *objects, ranks map[pack.ID]int) error {
+// planResend replaces the plan by one for the newest point.
+func (s *Series) planResend(ctx context.Context, h *head, o *objects, parts []storedPack) error {
+	var all resendPage
+	if len(h.Points) > 0 {
+		var err error
+		if all, err = findBlocksToResend(ctx, o.index, h.Points[len(h.Points)-1].Members, parts); err != nil {
+			return err
+		}
+	}
 	var plan resendPlan
-	if len(ranks) > 0 {
-		all, err := findBlocks(ctx, o, h.Points[len(h.Points)-1].Members, ranks)
+	w := s.newIndexWriter(h, o)
+	for blocks := range slices.Chunk(all.Blocks, resendPageBlocks) {
+		ref, err := w.PutJSON(ctx, resendPage{all.Members, blocks})
 		if err != nil {
-			return err
+			return errors.Join(err, w.Packs.Wait())
 		}
-		w := s.newIndexWriter(h, o)
-		for blocks := range slices.Chunk(all.Blocks, resendPageBlocks) {
-			ref, err := w.PutJSON(ctx, resendPage{all.Members, blocks})
-			if err != nil {
-				return errors.Join(err, w.Packs.Wait())
-			}
-			plan.Pages = append(plan.Pages, ref)
-		}
-		if err := w.Packs.Flush(ctx); err != nil {
-			return err
-		}
+		plan.Pages = append(plan.Pages, ref)
+	}
+	if err := w.Packs.Flush(ctx); err != nil {
+		return err
 	}
 	_, err := s.update(ctx, func(m *manifest, _ time.Time) error {
 		if m.Floor > h.last || slices.Equal(m.Resend.Pages, plan.Pages) {
@@ -157,20 +158,43 @@ func (s *Series) planResend(ctx context.Context, h *head, o *objects, ranks map[
 	return err
 }
 
-func findBlocks(ctx context.Context, o *objects, members []memberRecord, ranks map[pack.ID]int) (all resendPage, err error) {
+func findBlocksToResend(ctx context.Context, store *index.Store, members []memberRecord, parts []storedPack) (all resendPage, err error) {
+	uses, sizes := map[pack.ID]partUse{}, map[pack.ID]int64{}
+	for _, p := range parts {
+		sizes[p.id] = p.size
+	}
+	err = visitBlocks(ctx, store, members, func(_ resendBlock, e index.Entry) {
+		use := uses[e.Frame.Object]
+		uses[e.Frame.Object] = partUse{use.blocks + 1, use.bytes + int64(e.Frame.Length)/int64(e.Blocks)}
+	})
+	ranks := chooseSparse(uses, sizes)
+	if err != nil || len(ranks) == 0 {
+		return all, err
+	}
 	byRank := make([][]resendBlock, len(ranks))
-	for i, m := range members {
-		all.Members = append(all.Members, m.Name)
-		err := o.index.Walk(ctx, []index.Ref{m.Root}, index.Visitor{Node: func(index.Ref) {}, Unreadable: func(index.Ref) {},
-			Data: func(_ int, segment uint32, e index.Entry) {
-				if rank, ok := ranks[e.Frame.Object]; ok {
-					byRank[rank] = append(byRank[rank], resendBlock{uint64(i), index.Offset(segment, e.Block) / BlockSize})
-				}
-			}})
-		if err != nil {
-			return all, err
+	err = visitBlocks(ctx, store, members, func(b resendBlock, e index.Entry) {
+		if rank, ok := ranks[e.Frame.Object]; ok {
+			byRank[rank] = append(byRank[rank], b)
 		}
+	})
+	for _, m := range members {
+		all.Members = append(all.Members, m.Name)
 	}
 	all.Blocks = slices.Concat(byRank...)
-	return all, nil
+	all.Blocks = all.Blocks[:min(len(all.Blocks), maxResendPages*resendPageBlocks)]
+	return all, err
+}
+
+// visitBlocks calls visit for the blocks with data, as far as the index is readable.
+func visitBlocks(ctx context.Context, store *index.Store, members []memberRecord, visit func(resendBlock, index.Entry)) error {
+	for i, m := range members {
+		err := store.Walk(ctx, []index.Ref{m.Root}, index.Visitor{Node: func(index.Ref) {}, Unreadable: func(index.Ref) {},
+			Data: func(segment uint32, e index.Entry) {
+				visit(resendBlock{uint64(i), index.Offset(segment, e.Block) / BlockSize}, e)
+			}})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

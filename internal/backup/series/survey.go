@@ -2,7 +2,6 @@ package series
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,7 +13,7 @@ import (
 
 const requestsInFlight = 8 // of small requests
 
-// lineage is the members of one name, the newest first.
+// lineage is the members of one name, the oldest first.
 type lineage struct {
 	name    string
 	points  []*pointRecord
@@ -25,9 +24,7 @@ type lineage struct {
 func (m *manifest) lineages() []*lineage {
 	var all []*lineage
 	byName := map[string]*lineage{}
-	points := m.pointsAndDraft()
-	slices.Reverse(points[:len(m.Points)]) // the draft stays last
-	for _, p := range points {
+	for _, p := range m.pointsAndDraft() {
 		for i := range p.Members {
 			member := &p.Members[i]
 			l := byName[member.Name]
@@ -43,26 +40,19 @@ func (m *manifest) lineages() []*lineage {
 
 // survey is all that a manifest refers to.
 type survey struct {
-	parts      map[pack.ID]partUse
+	parts      map[pack.ID]bool
 	index      map[pack.ID]bool
 	unreadable map[pack.ID]bool // index objects. If there is one, the survey is incomplete
 }
 
 // survey reads the whole index.
 func (o *objects) survey(ctx context.Context, m *manifest) (survey, error) {
-	s := survey{map[pack.ID]partUse{}, map[pack.ID]bool{}, map[pack.ID]bool{}}
+	s := survey{map[pack.ID]bool{}, map[pack.ID]bool{}, map[pack.ID]bool{}}
 	for _, l := range m.lineages() {
-		inNewest := len(m.Points) > 0 && l.points[0] == &m.Points[len(m.Points)-1]
 		err := o.index.Walk(ctx, l.roots, index.Visitor{
 			Node:       func(ref index.Ref) { s.index[ref.Object] = true },
 			Unreadable: func(ref index.Ref) { s.unreadable[ref.Object] = true },
-			Data: func(tree int, _ uint32, e index.Entry) {
-				use := s.parts[e.Frame.Object]
-				if tree == 0 && inNewest {
-					use = partUse{use.blocks + 1, use.bytes + int64(e.Frame.Length)/int64(e.Blocks)}
-				}
-				s.parts[e.Frame.Object] = use
-			},
+			Data:       func(_ uint32, e index.Entry) { s.parts[e.Frame.Object] = true },
 		})
 		if err != nil {
 			return survey{}, err

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cask-storage/cask/internal/backup/bucket"
 	"github.com/cask-storage/cask/internal/backup/series/internal/index"
 	"github.com/cask-storage/cask/internal/backup/series/internal/pack"
 	"github.com/cask-storage/cask/pkg/block"
@@ -32,7 +31,8 @@ type Report struct {
 	DamagedObjects []string
 	// Damage says what these affect, the oldest point first. It includes deleted points.
 	Damage []Damage
-	// Repaired counts index objects that were restored from their second copy, and Unrepaired those that are locked.
+	// Repaired counts index objects that were restored from their second copy. Unrepaired counts those of which only
+	// one copy stays intact, for example because the other is locked.
 	Repaired, Unrepaired int
 	// DamagedManifests counts the newest manifests that were corrupt. The changes that only they had are undone.
 	DamagedManifests int
@@ -54,7 +54,7 @@ func (s *Series) Verify(ctx context.Context, share float64) (Report, error) {
 	if !(share > 0 && share <= 1) {
 		return Report{}, fmt.Errorf("%w: a share of %v cannot be verified: give a number above 0 and up to 1", ErrInvalid, share)
 	}
-	h, o, err := s.loadUnlocked(ctx)
+	h, o, err := s.loadWritable(ctx)
 	if err != nil {
 		return Report{}, err
 	}
@@ -144,24 +144,27 @@ func (v *verification) checkPack(ctx context.Context, place pack.Place, id pack.
 	if len(bad) == 0 {
 		return nil
 	}
-	var err error
-	if intact != nil {
-		if err = place.Bucket.Delete(ctx, bad[0]); err == nil {
-			err = place.Bucket.Put(ctx, bad[0], intact, v.series.putOptions(v.first))
-		}
-	}
+	repaired := intact != nil && v.repair(ctx, place, id, bad[0], intact)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
 	case intact == nil:
 		v.damaged[id] = bad[0]
-	case errors.Is(err, bucket.ErrLocked):
-		v.report.Unrepaired++
-		return nil
-	case err == nil:
+	case repaired:
 		v.report.Repaired++
+	default:
+		v.report.Unrepaired++
 	}
-	return err
+	return nil
+}
+
+// repair stores a copy again, and reports whether reads get it. With object lock they still get the oldest version.
+func (v *verification) repair(ctx context.Context, place pack.Place, id pack.ID, key string, intact []byte) bool {
+	if place.Bucket.Put(ctx, key, intact, v.series.putOptions(v.first)) != nil {
+		return false
+	}
+	_, err := place.Check(ctx, id, key)
+	return err == nil
 }
 
 // findAffected looks at the points that exist now. Others may have expired meanwhile, and lost their objects rightly.
@@ -200,7 +203,7 @@ func (v *verification) walk(ctx context.Context, l *lineage, needed map[pack.ID]
 	damage := make([]Damage, len(l.roots))
 	err := v.objects.index.Walk(ctx, l.roots, index.Visitor{
 		Node: func(ref index.Ref) { needed[ref.Object] = true },
-		Data: func(_ int, _ uint32, e index.Entry) { needed[e.Frame.Object] = true },
+		Data: func(_ uint32, e index.Entry) { needed[e.Frame.Object] = true },
 		Unreadable: func(ref index.Ref) {
 			v.damaged[ref.Object] = v.objects.indexPlace.Keys(ref.Object)[0]
 			for i, m := range l.members {

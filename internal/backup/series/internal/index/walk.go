@@ -13,8 +13,8 @@ import (
 type Visitor struct {
 	// Node is called at least once for each node, even an unreadable one.
 	Node func(Ref)
-	// Data is called once for each entry with data that is visible in any tree, with the first such tree.
-	Data func(tree int, segment uint32, e Entry)
+	// Data is called at least once for each entry with data that is visible in any tree; exactly once if there is one tree.
+	Data func(segment uint32, e Entry)
 	// Unreadable is called for nodes that are damaged.
 	Unreadable func(Ref)
 	// Bad, unless it is nil, names the parts that are damaged. Affected is then called, in the order of the segments,
@@ -23,7 +23,7 @@ type Visitor struct {
 	Affected func(tree int, segment uint32, blocks *Bitmap)
 }
 
-// Walk visits trees of one member. It reads each node about once, however many trees share it.
+// Walk visits trees of one member. If the oldest comes first, it reads each node about once, however many trees share it.
 func (s *Store) Walk(ctx context.Context, refs []Ref, v Visitor) error {
 	roots, numbers := make([]Root, len(refs)), map[uint32]bool{}
 	for i, ref := range refs {
@@ -48,11 +48,15 @@ func (s *Store) Walk(ctx context.Context, refs []Ref, v Visitor) error {
 	return nil
 }
 
+// walkDirectories takes one tree after another, because the new runs of a tree are next to each other in its objects.
 func (s *Store) walkDirectories(ctx context.Context, roots []Root, n uint32, v Visitor) error {
-	directories := map[Ref]Directory{{}: nil}
-	for _, root := range roots {
+	var walks [DirectorySegments]segmentWalk
+	for i := range walks {
+		walks[i] = segmentWalk{store: s, visitor: v, number: n*DirectorySegments + uint32(i), runs: map[Ref]*runSummary{}}
+	}
+	for tree, root := range roots {
 		ref := root[n].Ref
-		if _, ok := directories[ref]; ok {
+		if ref.IsZero() {
 			continue
 		}
 		v.Node(ref)
@@ -60,19 +64,16 @@ func (s *Store) walkDirectories(ctx context.Context, roots []Root, n uint32, v V
 		if err != nil {
 			return err
 		}
-		if directories[ref] = directory; directory[0].Unknown {
+		if directory[0].Unknown {
 			v.Unreadable(ref)
 		}
-	}
-	for i := range uint32(DirectorySegments) {
-		w := segmentWalk{store: s, visitor: v, number: n*DirectorySegments + i, runs: map[Ref]*runSummary{}}
-		for tree, root := range roots {
-			affected, err := w.visit(ctx, tree, directories[root[n].Ref][i])
+		for i := range walks {
+			affected, err := walks[i].visit(ctx, directory[uint32(i)])
 			if err != nil {
 				return err
 			}
 			if v.Bad != nil && affected != nil {
-				v.Affected(tree, w.number, affected)
+				v.Affected(tree, walks[i].number, affected)
 			}
 		}
 	}
@@ -84,7 +85,7 @@ type segmentWalk struct {
 	store   *Store
 	visitor Visitor
 	number  uint32
-	runs    map[Ref]*runSummary
+	runs    map[Ref]*runSummary // of the last version
 }
 
 // runSummary is what a walk remembers of a run.
@@ -96,16 +97,19 @@ type runSummary struct {
 }
 
 // visit returns the blocks that damage affects, or nil.
-func (w *segmentWalk) visit(ctx context.Context, tree int, segment Segment) (*Bitmap, error) {
+func (w *segmentWalk) visit(ctx context.Context, segment Segment) (*Bitmap, error) {
 	if segment.Unknown {
 		return All(), nil
 	}
 	if len(segment.Runs) == 0 {
 		return nil, nil
 	}
+	maps.DeleteFunc(w.runs, func(ref Ref, _ *runSummary) bool {
+		return !slices.ContainsFunc(segment.Runs, func(r Run) bool { return r.Ref == ref })
+	})
 	var hidden, affected Bitmap
 	for _, run := range slices.Backward(segment.Runs) {
-		summary, err := w.visitRun(ctx, tree, run.Ref, &hidden)
+		summary, err := w.visitRun(ctx, run.Ref, &hidden)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +128,7 @@ func (w *segmentWalk) visit(ctx context.Context, tree int, segment Segment) (*Bi
 	return &affected, nil
 }
 
-func (w *segmentWalk) visitRun(ctx context.Context, tree int, ref Ref, hidden *Bitmap) (*runSummary, error) {
+func (w *segmentWalk) visitRun(ctx context.Context, ref Ref, hidden *Bitmap) (*runSummary, error) {
 	summary := w.runs[ref]
 	if summary != nil && (summary.unreadable || *summary.unvisited.Without(hidden) == Bitmap{}) {
 		return summary, nil
@@ -147,7 +151,7 @@ func (w *segmentWalk) visitRun(ctx context.Context, tree int, ref Ref, hidden *B
 	summary.unvisited = summary.unvisited.Without(shown)
 	for _, e := range entries {
 		if shown.Has(e.Block) {
-			w.visitor.Data(tree, w.number, e)
+			w.visitor.Data(w.number, e)
 		}
 	}
 	return summary, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/cask-storage/cask/internal/backup/series/internal/lru"
 )
 
-const maxOpen = 128 // objects; each holds one decrypted chunk of 64 KiB
+const maxOpen = 256 // objects; each holds one decrypted chunk of 64 KiB
 
 // Reader reads frames. It caches the bytes that it has downloaded, and reads ahead in objects that are read in order.
 type Reader struct {

@@ -1,0 +1,22 @@
+package lru
+
+import "testing"
+
+func TestLeastRecentlyUsedGoesFirst(t *testing.T) {
+	c := New[string, int](10)
+	c.Add("a", 1, 4)
+	c.Add("b", 2, 4)
+	if got := c.Add("a", 9, 4); got != 1 {
+		t.Errorf("a became %d", got)
+	}
+	c.Add("c", 3, 4)
+	for key, want := range map[string]bool{"a": true, "b": false, "c": true} {
+		if _, ok := c.Get(key); ok != want {
+			t.Errorf("%s is cached: %v", key, ok)
+		}
+	}
+	c.Add("too large", 4, 11)
+	if c.cost != 0 || len(c.items) != 0 {
+		t.Errorf("%d values are left", len(c.items))
+	}
+}

@@ -29,7 +29,7 @@ func provisioning(v *v1alpha1.Volume) bool {
 func (p *pass) trackProvisioning() {
 	attachedOnce := p.Volume.Generation > 1 // each attachment changes the spec
 	switch {
-	case p.Past.Bound, attachedOnce, p.Volume.InUse():
+	case p.Past.Bound, attachedOnce, p.Volume.InUse(), p.Volume.InBin():
 		p.want.Provisioning = ""
 	case p.Past.Pending && len(p.want.Replicas) == 0, provisioning(p.Volume):
 		p.want.Provisioning = string(p.Volume.UID)

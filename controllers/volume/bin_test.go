@@ -56,6 +56,15 @@ func TestBinSleepsAndComesBack(t *testing.T) {
 	b.wantPhase(v1alpha1.PhaseWaking, "SleepOff")
 }
 
+// TestBinKeepsWhatLooksAbandoned: the operator has missed the short time in which the claim was bound.
+func TestBinKeepsWhatLooksAbandoned(t *testing.T) {
+	b := binBench(t, 0)
+	b.s.Volume.Status.Provisioning, b.s.ClaimGone = string(b.s.Volume.UID), true
+	if plan, _ := b.pass(); len(plan.Delete) > 0 || b.s.Volume.Status.Provisioning != "" {
+		t.Errorf("it deletes %v; status.provisioning is %q", plan.Delete, b.s.Volume.Status.Provisioning)
+	}
+}
+
 func TestBinExpiry(t *testing.T) {
 	for name, c := range map[string]struct {
 		skew, after time.Duration

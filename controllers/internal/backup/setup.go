@@ -187,9 +187,12 @@ func find[T any, P interface {
 func (s Setup) findStore(ctx context.Context, name string) (*v1alpha1.BackupStore, error) {
 	store, err := find[v1alpha1.BackupStore](ctx, s.Client, client.ObjectKey{Name: name})
 	if store == nil && err == nil && name != "" {
-		return find[v1alpha1.BackupStore](ctx, s.API, client.ObjectKey{Name: name})
+		store, err = find[v1alpha1.BackupStore](ctx, s.API, client.ObjectKey{Name: name})
 	}
-	return store, err
+	if store == nil || store.DeletionTimestamp != nil { // the garbage collector would delete each new mover
+		return nil, err
+	}
+	return store, nil
 }
 
 func (s Setup) findPod(ctx context.Context, name string) (*corev1.Pod, error) {

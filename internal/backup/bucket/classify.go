@@ -111,6 +111,11 @@ func (s *S3) classify(err error, skew time.Duration) *failure {
 		v = verdictOfStatus(answer.StatusCode)
 	}
 	cause := s.quote(answer.Code + ": " + answer.Message)
+	if answer.StatusCode == http.StatusNotImplemented {
+		answer.Code = "NotImplemented"
+	} else if strings.Contains(answer.Code, " ") { // the status line of an answer that is not XML
+		answer.Code = ""
+	}
 	switch {
 	case errors.Is(v.class, ErrClockSkew), errors.Is(v.class, ErrDenied) && skew.Abs() > maxClockSkew:
 		v, cause = wrongClock, fmt.Sprintf("by %v", skew.Abs().Round(time.Second))

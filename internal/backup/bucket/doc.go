@@ -17,6 +17,8 @@
 // and delete markers mean nothing. Hidden objects need no repair: reads and lists still find them. Delete removes all
 // versions of a key, which frees their space, and never leaves a marker.
 //
+// Keys that may not read the bucket's lock configuration see it as a bucket without object lock.
+//
 // In other buckets the object is the current version. With versioning, a lifecycle rule must remove deleted versions.
 //
 // # Concurrency

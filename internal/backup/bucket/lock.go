@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"encoding/xml"
 	"errors"
 	"sync"
 	"time"
@@ -75,6 +76,9 @@ func (s *S3) requireLocking(ctx context.Context) error {
 	var state string
 	err := s.retry(ctx, func(ctx context.Context, _ *exchange) (err error) {
 		state, _, _, _, err = s.client.GetObjectLockConfig(ctx, s.location.Bucket)
+		if _, ok := errors.AsType[xml.UnmarshalError](err); ok { // a store that does not know the request lists the bucket
+			return nil
+		}
 		return err
 	})
 	missing := &failure{class: ErrNoLocking, next: "switch on object lock for the bucket, or do not lock backups"}

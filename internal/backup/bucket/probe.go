@@ -63,21 +63,21 @@ func probeConditionalWrites(ctx context.Context, b Bucket) (bool, error) {
 		return false, fmt.Errorf("%w: %s was read back with other content; check that the endpoint is an S3 server", ErrInvalid, key)
 	}
 	err := b.Put(ctx, key, []byte(rand.Text()), PutOptions{IfAbsent: true})
-	refused := errors.Is(err, ErrExists) && !errors.Is(err, ErrNoConditionalWrites)
-	if err != nil && !refused && !errors.Is(err, ErrNoConditionalWrites) {
+	unsupported := err == nil || errors.Is(err, ErrNoConditionalWrites)
+	if !unsupported && !errors.Is(err, ErrExists) {
 		return false, err
 	}
 	// A bucket with default retention locks every object.
 	if err := b.Delete(ctx, key); err != nil && !errors.Is(err, ErrLocked) {
 		return false, err
 	}
-	return refused, nil
+	return !unsupported, nil
 }
 
 func probeLocking(ctx context.Context, b Bucket, until time.Time) (bool, error) {
 	key := ProbeDirectory + rand.Text()
 	err := b.Put(ctx, key, []byte(key), PutOptions{RetainUntil: until})
-	if errors.Is(err, ErrNoLocking) {
+	if errors.Is(err, ErrNoLocking) || errors.Is(err, ErrDenied) { // keys need no right to lock unless backups are locked
 		return false, nil
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ func runSettings(t *testing.T, server *s3test.Server) {
 	secure := s3test.NewProxy(t, direct).Config
 	t.Run("wrong settings", func(t *testing.T) { wrongSettings(t, direct, secure) })
 	t.Run("HTTP to TLS", func(t *testing.T) { plainToTLS(t, secure) })
+	t.Run("wrong region", func(t *testing.T) { wrongRegion(t, server, direct) })
 	t.Run("pasted settings", func(t *testing.T) { pastedSettings(t, direct, secure) })
 	t.Run("wrong clock", func(t *testing.T) { wrongClock(t, direct) })
 }
@@ -34,7 +35,7 @@ func wrongSettings(t *testing.T, direct, secure bucket.Config) {
 		{"no CA", secure, func(c *bucket.Config) { c.CA = nil }, bucket.ErrInvalid, "set the CA"},
 		{"TLS to HTTP", direct, func(c *bucket.Config) { c.Endpoint = strings.TrimPrefix(c.Endpoint, "http://") }, bucket.ErrInvalid, "http://"},
 	} {
-		for _, region := range []string{"", "us-east-1"} {
+		for _, region := range []string{"", s3test.Region} {
 			t.Run(test.name+"/"+region, func(t *testing.T) {
 				config := test.config
 				config.Region = region
@@ -59,6 +60,16 @@ func plainToTLS(t *testing.T, config bucket.Config) {
 	config.Endpoint = strings.Replace(config.Endpoint, "https", "http", 1)
 	if _, err := bucket.Probe(t.Context(), s3test.Open(t, config)); err == nil || !strings.Contains(err.Error(), "scheme") {
 		t.Errorf("got %v, want advice on the scheme", err)
+	}
+}
+
+func wrongRegion(t *testing.T, server *s3test.Server, config bucket.Config) {
+	config.Region = "eu-west-9"
+	_, err := bucket.Probe(t.Context(), s3test.Open(t, config))
+	if server.Kind == s3test.Seaweed { // it takes any region
+		wantError(t, err, nil)
+	} else {
+		wantError(t, err, bucket.ErrInvalid, `set the region to "`+s3test.Region)
 	}
 }
 

@@ -135,7 +135,8 @@ func checkDocument(request *http.Request, response *http.Response) error {
 	switch {
 	case response.StatusCode == http.StatusNotFound:
 		valid = root == "Error"
-	case response.StatusCode >= http.StatusMultipleChoices:
+	case response.StatusCode >= http.StatusMultipleChoices: // a proxy's own page will do, but not half of a document
+		valid = root != "" || !bytes.HasPrefix(body, []byte("<?xml")) && !bytes.HasPrefix(body, []byte("<Error"))
 	case request.URL.Query().Has("prefix"):
 		valid = strings.HasPrefix(root, "List")
 	case request.Method == http.MethodGet || len(bytes.TrimSpace(body)) > 0:

@@ -196,7 +196,7 @@ func (p *Proxy) newRequest(r *http.Request, body []byte, fault Fault) *http.Requ
 	if header := map[Fault]string{IgnoreRange: "Range", IgnoreConditions: "If-None-Match"}[fault]; out.Header.Get(header) != "" {
 		out.Header.Del(header)
 		keys := p.Config.Credentials
-		out = signer.SignV4(*out, keys.AccessKeyID, keys.SecretAccessKey, "", region)
+		out = signer.SignV4(*out, keys.AccessKeyID, keys.SecretAccessKey, "", Region)
 	}
 	return out
 }

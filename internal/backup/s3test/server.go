@@ -31,10 +31,10 @@ const (
 	Seaweed Kind = "weed"      // SeaweedFS; takes seconds to start, and is skipped with -short
 )
 
-const (
-	loopback = "127.0.0.1"
-	region   = "us-east-1"
-)
+// Region is that of the servers. It is not the default, and a Config lacks it, so clients have to find it out.
+const Region = "test-1"
+
+const loopback = "127.0.0.1"
 
 // Server is a running S3 server.
 type Server struct {
@@ -68,7 +68,7 @@ func Start(t testing.TB, kind Kind) *Server {
 	}
 	var err error
 	s.Client, err = minio.New(s.address, &minio.Options{
-		Creds: credentials.NewStaticV4(s.keys.AccessKeyID, s.keys.SecretAccessKey, ""), Region: region, MaxRetries: 1,
+		Creds: credentials.NewStaticV4(s.keys.AccessKeyID, s.keys.SecretAccessKey, ""), Region: Region, MaxRetries: 1,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func versityArguments(t testing.TB, dir, address string) []string {
 			t.Fatal(err)
 		}
 	}
-	return []string{"--port", address, "--quiet", "--keep-alive", "posix", "--versioning-dir", versions, buckets}
+	return []string{"--port", address, "--region", Region, "--quiet", "--keep-alive", "posix", "--versioning-dir", versions, buckets}
 }
 
 func seaweedArguments(dir string, ports []string) []string {

@@ -1,12 +1,12 @@
 #!/bin/bash
-# demo.sh up|cluster|down: one volume from nothing to a killed node and back; see the
+# demo.sh up|cluster|down: one volume from nothing to a killed node, a backup and a restore; see the
 # README. up begins with a volume on local processes; cluster leaves that part out.
 # Uses the lab cluster, or with CLUSTER=existing the current context of
 # kubectl. For a cluster of your own set
 #   CASK_IMAGE_PREFIX   where its nodes find the images of `make images` (registry.example/)
 #   DEMO_KILL_NODE      a command that cuts the power of the node given as its last argument
 #   DEMO_START_NODE     a command that starts it again
-# Without the latter two the target of the volume is killed instead of a node.
+# Without the latter two the target of the volume is killed instead of a node. Only the lab has the backup.
 set -Eeuo pipefail
 . "$(dirname "$0")/lib.sh"
 cd "$ROOT"
@@ -199,11 +199,56 @@ return_node() {
   kubectl get volumes
 }
 
-finish() {
-  stage "10. the count at the end" "kubectl -n $EXAMPLE logs client -c pgbench (or -c ledger)"
+stop_load() {
+  stage "10. the count at the end of the load" "kubectl -n $EXAMPLE logs client -c pgbench (or -c ledger)"
   client touch /work/stop
   await 60 client_until '[ -e /work/ledger-ended ] && [ -e /work/pgbench-ended ]'
   client /client/client.sh check
+}
+
+backup_ready() { kubectl -n $EXAMPLE wait volumesnapshot/backup --for=jsonpath='{.status.readyToUse}'=true --timeout=5s; }
+restored_ready() { kubectl -n $EXAMPLE wait pod/restored --for=condition=Ready --timeout=5s; }
+
+back_up() {
+  stage "11. a backup, to an S3 server outside of the cluster" "kubectl describe backupstores,backups; $LAB_DIR/log/s3-server.log"
+  local key=$LAB_DIR/s3/demo.key recipient
+  $LAB s3 >/dev/null
+  # shellcheck source=/dev/null
+  . "$LAB_DIR/s3/settings"
+  remove_backup # of a demo that stopped
+  [ -e "$key" ] || age-keygen -o "$key" 2>/dev/null
+  recipient=$(age-keygen -y "$key")
+  kubectl -n cask-system create secret generic demo-credentials --from-env-file=<(grep ^AWS_ "$LAB_DIR/s3/settings")
+  kubectl -n cask-system create secret generic demo-key --from-file=identity="$key"
+  sed "s|ENDPOINT|$S3_ENDPOINT|; s|BUCKET|$S3_BUCKET|; s|PREFIX|demo|; s|RECIPIENT|$recipient|" hack/demo/backup.yaml | kubectl apply -f -
+  await 240 backup_ready
+  kubectl get backups
+  note "the bucket has $(du -sh "$LAB_DIR/s3/buckets/$S3_BUCKET/demo" | cut -f1), compressed and encrypted"
+}
+
+restore() {
+  stage "12. a second database from that backup: is every commit there?" "kubectl -n $EXAMPLE describe pod/restored pvc/restored; kubectl describe volumes"
+  local address
+  manifest hack/demo/restored.yaml | kubectl apply -f -
+  await 240 restored_ready
+  address=$(kubectl -n $EXAMPLE get pod restored -o jsonpath='{.status.podIP}')
+  client env POSTGRES_HOST="$address" /client/client.sh check
+  note "removing the second database and the store; the backup stays in $LAB_DIR/s3/buckets, and its key in $LAB_DIR/s3"
+  remove_backup
+}
+
+# remove_backup deletes the store before the VolumeSnapshot, so that the bucket keeps the backup.
+remove_backup() {
+  local delete=(delete --ignore-not-found --timeout 180s)
+  {
+    kubectl -n $EXAMPLE "${delete[@]}" pod/restored pvc/restored
+    kubectl "${delete[@]}" backupstore/demo volumesnapshotclass/demo
+    kubectl -n $EXAMPLE "${delete[@]}" volumesnapshot/backup
+    kubectl -n cask-system "${delete[@]}" secret/demo-credentials secret/demo-key
+  } >/dev/null
+}
+
+finish() {
   cat <<END
 
 Look around:
@@ -234,6 +279,11 @@ cluster() {
   start_example
   start_load
   kill_node
+  stop_load
+  if [ "${CLUSTER:-lab}" != existing ]; then
+    back_up
+    restore
+  fi
   finish
 }
 

@@ -162,6 +162,10 @@ bench-limits: ## rates under I/O limits, and the latency of a neighbour with and
 bench-idle: ## CPU time and memory of an attached volume without requests (BENCH_VOLUMES=3): three minutes
 	@hack/bench.sh idle
 
+.PHONY: bench-backup
+bench-backup: ## bytes moved, speed and memory of backups and restores, beside restic, at one size and ten times that (BENCH_MIB=1024)
+	@. hack/lib.sh && require_programs restic taskset && like_programs && go test -count 1 -timeout 0 -v -run TestCosts ./test/backup -mib $(or $(BENCH_MIB),1024)
+
 .PHONY: vm-nvme
 vm-nvme: ## Debian's kernel against the NVMe/TCP target, in a VM: three to ten minutes
 	@hack/setup.sh --vm

@@ -3,6 +3,7 @@ package moverd
 import (
 	"github.com/cask-storage/cask/internal/app/moverd/keep"
 	"github.com/cask-storage/cask/internal/app/moverd/replicate"
+	"github.com/cask-storage/cask/internal/app/moverd/serve"
 	"github.com/cask-storage/cask/internal/app/moverd/task"
 	"github.com/cask-storage/cask/internal/backup/orders"
 	"github.com/cask-storage/cask/internal/rules/mover"
@@ -15,4 +16,5 @@ var commands = map[string]task.Command{
 	mover.CommandDescribe: keep.Describe,
 	mover.CommandMaintain: keep.Maintain,
 	orders.Command:        replicate.Run,
+	mover.CommandServe:    serve.Run,
 }

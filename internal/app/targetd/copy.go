@@ -42,7 +42,7 @@ func (c Config) newContent(ctx context.Context, t *target.Target, limiter *limit
 	if from == (target.Source{}) {
 		return t
 	}
-	return &copied{Target: t, ctx: ctx, from: from, limiter: limiter, hurry: make(chan struct{}, 1),
+	return &copied{Target: t, ctx: ctx, from: from, limiter: limiter, hurry: make(chan struct{}, 1), accepted: make(chan struct{}, 1),
 		source: snapshotio.NewReader(snapshotio.Options{Address: from.Address, Volume: from.Volume, Seq: from.Seq, Keys: c.Keys, Log: c.Log,
 			Remote: from.Backup != ""})}
 }
@@ -57,6 +57,7 @@ type copied struct {
 	hurry   chan struct{} // copying is to begin now
 	// acceptLoss is the newest target.Source.AcceptLoss.
 	acceptLoss atomic.Uint64
+	accepted   chan struct{} // it has grown
 
 	mu  sync.Mutex
 	now *origin.Device // of the present session; nil: there is none yet
@@ -105,7 +106,12 @@ func (c *copied) unreadable() block.Set {
 // configure follows the settings of the source that can change.
 func (c *copied) configure(s target.Source) {
 	c.source.Locate(s.Address, s.Volume, s.Seq)
-	c.acceptLoss.Store(s.AcceptLoss)
+	if c.acceptLoss.Swap(s.AcceptLoss) < s.AcceptLoss {
+		select {
+		case c.accepted <- struct{}{}:
+		default:
+		}
+	}
 	if !time.Now().Before(s.From) {
 		c.begin()
 	}
@@ -202,6 +208,7 @@ func (c *copied) copyAll(ctx context.Context, p process) bool {
 		select {
 		case <-ctx.Done():
 			return false
+		case <-c.accepted:
 		case <-time.After(wait):
 		}
 	}

@@ -46,16 +46,20 @@ func isAnswer(err error) bool {
 // reads of the copy, which never pauses, show whether the store answers.
 func (c *copied) backupHealth(probe error) target.SourceHealth {
 	var why snapshotio.Refusal
+	stalled := c.source.Stalled(stalledFor)
 	switch bad := c.unreadable(); {
 	case errors.Is(probe, volume.ErrNoSnapshot):
 		return target.SourceHealth{Reason: target.ReasonSourceGone, Message: fmt.Sprintf(
 			"%s is not in its store, so reads of what is not copied fail; check the BackupStore's bucket and prefix, or choose another one with `kubectl cask backups`", c.from.Backup)}
-	case errors.As(probe, &why), probe == nil && errors.As(c.source.Stalled(stalledFor), &why):
+	case errors.As(probe, &why), probe == nil && errors.As(stalled, &why):
 		return target.SourceHealth{Reason: cmp.Or(why.Reason, target.ReasonSourceUnreachable), Message: fmt.Sprintf(
 			"%s cannot be read, so reads of what is not copied wait: %s", c.from.Backup, why.Message)}
 	case probe != nil:
 		return target.SourceHealth{Reason: target.ReasonSourceUnreachable, Message: fmt.Sprintf(
 			"no mover serves %s at %s, so reads of what is not copied wait; see the Volume's condition PodsReady", c.from.Backup, c.source.Location().Address)}
+	case errors.Is(stalled, context.DeadlineExceeded):
+		return target.SourceHealth{Reason: target.ReasonSourceUnreachable, Message: fmt.Sprintf(
+			"the store of %s answers very slowly or not at all, so reads of what is not copied wait; check the network between the mover and its endpoint", c.from.Backup)}
 	case len(bad) > 0:
 		return target.SourceHealth{Reason: target.ReasonSourceDamaged, Message: c.describeDamage(bad)}
 	}

@@ -22,6 +22,7 @@ import (
 // commands are the constructors of the subcommands that speak to a cluster.
 var commands = []func(cl *cluster) *cobra.Command{
 	keygenCommand,
+	backupsCommand, restoreCommand, downloadCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	promoteCommand, demoteCommand, resyncCommand,
 	rebalanceCommand, preflightCommand, uninstallCommand,

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/backups"
 	"github.com/cask-storage/cask/internal/rules/bin"
 	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/internal/rules/settings"
@@ -107,6 +108,9 @@ func (p *printer) headline(f *Facts) {
 // reads says what a copy still needs of its source.
 func reads(s *v1alpha1.VolumeSourceStatus) string {
 	text := "cloned or restored from volume " + s.Volume + ", which it needs until everything is copied"
+	if backups.IsID(s.Volume) {
+		text = "restored from " + s.Volume + ", which it needs until everything is copied"
+	}
 	if s.Remaining != nil {
 		text += "; " + s.Remaining.String() + " are left"
 	}

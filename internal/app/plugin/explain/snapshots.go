@@ -88,6 +88,11 @@ func (p *printer) source(v *v1alpha1.Volume) {
 		return
 	}
 	p.line("\nSource")
+	if id := v.RestoresFrom(); id != "" {
+		p.line("  %s of %s are still read from %s; such reads wait while its store is unavailable",
+			human(ptr.Deref(from.Remaining, v.Spec.Source.Size)), human(v.Spec.Source.Size), id)
+		return
+	}
 	p.line("  %s of %s are still read from snapshot %s of volume %s; such reads wait while that volume is unavailable",
 		human(ptr.Deref(from.Remaining, v.Spec.Source.Size)), human(v.Spec.Source.Size), v.Spec.Source.Snapshot, from.Volume)
 	if v.Linked() && !from.Urgent {

@@ -3172,7 +3172,7 @@ spec:
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   snapshot:
-                    description: Name of the Snapshot.
+                    description: Name of the Snapshot, or ID of the backup.
                     maxLength: 253
                     minLength: 1
                     type: string

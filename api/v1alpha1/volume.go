@@ -187,7 +187,7 @@ const (
 
 // VolumeSource names the snapshot that a volume is cloned or restored from.
 type VolumeSource struct {
-	// Name of the Snapshot.
+	// Name of the Snapshot, or ID of the backup.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot"`

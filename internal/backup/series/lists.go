@@ -38,7 +38,7 @@ func (r *Reader) Allocated(ctx context.Context, from uint64) (data block.Set, ne
 // gives r. Other can be any member of any point of the same series, also a newer one. Beyond its end it counts as zeroes.
 //
 // The list never omits a change. It includes what either cannot read, and may include blocks that were sent again.
-// The work goes by the size of the changes between the two points.
+// The work is in proportion to the changes between the two points.
 func (r *Reader) Changed(ctx context.Context, other *Reader, from uint64) (changes block.Set, next uint64, err error) {
 	if !r.objects.key.public().Equal(other.objects.key.public()) {
 		return nil, 0, fmt.Errorf("%w: series %s and %s cannot be compared", ErrInvalid, r.series.name, other.series.name)

@@ -28,6 +28,8 @@ const (
 	TaskCompare = "Compare" // the replicas are compared
 	TaskScrub   = "Scrub"   // they are scrubbed and compared
 	TaskDrop    = "Drop"    // deleted snapshots are dropped
+
+	TaskDescribe = "Describe" // the replicas learn that the claim has changed or is deleted
 )
 
 // ReasonNodeTainted is the reason of ConditionPodsReady, or of a sleeping replica, when a taint keeps
@@ -53,7 +55,7 @@ type VolumeSleep struct {
 	// Explanation of the reason.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// Work that the volume was woken for in its turn: Repair, Compare, Scrub or Drop.
+	// Work that the volume was woken for in its turn: Repair, Compare, Scrub, Drop or Describe.
 	// +optional
 	Task string `json:"task,omitempty"`
 	// Start of the latest period in which the volume was not in use.

@@ -423,6 +423,10 @@ type VolumeStatus struct {
 	// The last request to repair replicas that differ, and its result.
 	// +optional
 	Repair *VolumeRepair `json:"repair,omitempty"`
+	// What the extents say about the volume's claim, for a recovery from the disks alone. Absent
+	// until a target has described the volume to its replicas.
+	// +optional
+	Described string `json:"described,omitempty"`
 	// Conditions of the volume.
 	// +listType=map
 	// +listMapKey=type

@@ -81,6 +81,7 @@ func refused(obj *v1alpha1.Volume, s target.Status) []metav1.Condition {
 func (v *Volume) describe(obj *v1alpha1.Volume, s target.Status) []metav1.Condition {
 	st := &obj.Status
 	st.Target.Pod, st.Target.Node = v.o.Pod, v.o.Node
+	st.Described = cmp.Or(s.Core.Described, st.Described)
 	recordRepair(st, s.Repaired)
 	if s.Scrubbed {
 		recordScrub(st)

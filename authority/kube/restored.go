@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -44,10 +45,16 @@ func (v *Volume) recoverSnapshot(ctx context.Context, t target.Past, s *v1alpha1
 	st := &s.Status
 	st.Epoch, st.Seq, st.StoredAs = epoch, seq, unclaimed[i].Name
 	st.Size, st.TakenAt = resource.NewQuantity(signed(unclaimed[i].Size), resource.BinarySI), &s.CreationTimestamp
+	message := fmt.Sprintf("operation %d of the volume; the object was restored", seq)
+	if at, err := time.Parse(time.RFC3339, s.Annotations[v1alpha1.AnnotationTakenAt]); err == nil {
+		st.TakenAt = &metav1.Time{Time: at}
+	} else {
+		message += ", and takenAt is the time of that"
+	}
 	if s.Spec.Group != nil {
 		st.Step = v1alpha1.StepEnded
 	}
-	setReady(s, metav1.ConditionTrue, "Taken", fmt.Sprintf("operation %d of the volume; the object was restored, and takenAt is the time of that", seq))
+	setReady(s, metav1.ConditionTrue, "Taken", message)
 	return v.snapshots.updateSnapshot(ctx, s)
 }
 

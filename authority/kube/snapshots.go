@@ -64,6 +64,7 @@ func (v *Volume) followSnapshots(ctx context.Context, t target.Snapshotter, r *r
 		return err
 	}
 	defer w.Stop()
+	v.noteSnapshots(all)
 	var retry <-chan time.Time
 	serve := func(s *v1alpha1.Snapshot) {
 		if err := v.snapshot(ctx, t, s); err != nil && retry == nil {
@@ -87,6 +88,7 @@ func (v *Volume) followSnapshots(ctx context.Context, t target.Snapshotter, r *r
 			if !ok || e.Type == watch.Error {
 				return nil
 			}
+			v.noteSnapshot(e)
 			if s, is := e.Object.(*v1alpha1.Snapshot); is && e.Type != watch.Deleted {
 				serve(s)
 			}

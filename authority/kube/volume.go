@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/description"
 	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/pkg/volume"
 )
@@ -52,6 +53,7 @@ type Volume struct {
 	log       *slog.Logger
 
 	publishing chan struct{} // semaphore: changes of the published attachment
+	redescribe chan struct{} // capacity 1: the description may have changed
 
 	mu      sync.Mutex
 	latest  *v1alpha1.Volume // newest version seen; nil before the first
@@ -68,6 +70,8 @@ type Volume struct {
 	published string // status.target.attachment, as this holder wrote it
 	publishes uint64 // writes of published so far
 	lastPull  lastPull
+	// described has the Snapshots for the description, by name; nil before the first list.
+	described map[string]description.Snapshot
 }
 
 // New makes the connection; nothing is asked of the API server yet.
@@ -93,8 +97,8 @@ func newVolume(o Options, a api) *Volume {
 	}
 	return &Volume{
 		o: o, api: a, log: log.With("volume", o.Volume),
-		publishing: make(chan struct{}, 1),
-		changed:    make(chan struct{}), reconfigured: make(chan struct{}),
+		publishing: make(chan struct{}, 1), redescribe: make(chan struct{}, 1),
+		changed: make(chan struct{}), reconfigured: make(chan struct{}),
 	}
 }
 
@@ -188,6 +192,7 @@ func (v *Volume) observe(obj *v1alpha1.Volume) error {
 		v.tellLocked()
 	}
 	v.tellSettingsLocked(before, obj)
+	v.describeSoon()
 	return nil
 }
 

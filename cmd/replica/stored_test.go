@@ -62,7 +62,7 @@ func TestStoredVolumes(t *testing.T) {
 				c.Backing = b
 				core := replica.Open(c)
 				m := core.Describe()
-				if err := core.Err(); err != nil || replication.Membership(m.Kind) != replication.Member || m.Seq != v.mark || m.Flags != v.flags {
+				if err := core.Err(); err != nil || replication.Membership(m.Kind) != replication.Member || m.Seq != v.mark || m.Flags != v.flags|replication.FlagDescribes {
 					t.Fatalf("it opens as %v, flags %d, want a member with seq=%d, flags %d: %v", core, m.Flags, v.mark, v.flags, err)
 				}
 				if got := digest(t, b.s); got != v.content {

@@ -27,6 +27,7 @@ func (o options) inCluster(c targetd.Config) (targetd.Config, error) {
 	}
 	c.Authority, c.Keeper, c.Reporter, c.Cluster, c.Refused = v, v, v, v, kube.ErrNotAdmitted
 	c.ReportThrottled, c.ReportBusy, c.AwaitSuccessor = v.ReportThrottled, v.ReportBusy, v.AwaitSuccessor
+	c.Describe = v.Describe
 	if pod := os.Getenv("PREDECESSOR_POD"); pod != "" {
 		c.AwaitPredecessor = func(ctx context.Context) { v.AwaitRelease(ctx, pod) }
 	}

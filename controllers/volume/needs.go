@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/description"
 	"github.com/cask-storage/cask/internal/rules/members"
 	"github.com/cask-storage/cask/pkg/quorum"
 )
@@ -30,7 +31,7 @@ func needInTurn(task, reason, format string, args ...any) need {
 
 // findNeed returns the first reason to be awake. Those that cannot wait come first.
 func (p *pass) findNeed() need {
-	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findDeletedSnapshot, p.findCheck}
+	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findDeletedSnapshot, p.findOldDescription, p.findCheck}
 	if !p.want.Asleep() {
 		all = append(all, p.findFault, p.findFragileQuorum, p.findRecentUse)
 	}
@@ -97,6 +98,17 @@ func (p *pass) findDeletedSnapshot() need {
 		return needInTurn(v1alpha1.TaskDrop, "Snapshot", "snapshot %s must be dropped", slices.Min(names))
 	}
 	return need{}
+}
+
+// findOldDescription keeps a recovery from the disks from giving the data to a former claim. Targets
+// of releases without descriptions remove status.described.
+func (p *pass) findOldDescription() need {
+	if p.want.Described == "" || p.want.Described == description.Summary(p.Volume) {
+		return need{}
+	}
+	n := needInTurn(v1alpha1.TaskDescribe, "Description", "its extents must learn that its claim has changed")
+	n.yields = true
+	return n
 }
 
 func (p *pass) nameSnapshots(matches func(*v1alpha1.Snapshot) bool) (names []string) {

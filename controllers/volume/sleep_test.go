@@ -140,6 +140,8 @@ func TestWhatWakes(t *testing.T) {
 		"a deleted snapshot":  {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Status.Releasing = true }), "Snapshot", "Drop"},
 		"a compared snapshot": {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Annotations = map[string]string{v1alpha1.AnnotationCompare: "3"} }), "Snapshot", ""},
 		"an upload":           {takenSnapshot(func(x *v1alpha1.Snapshot) { x.Annotations = map[string]string{v1alpha1.AnnotationUploading: "true"} }), "Backup", ""},
+		"it is described":     {func(b *bench) { b.s.Volume.Status.Described = "no claim" }, "", ""},
+		"another claim":       {func(b *bench) { b.s.Volume.Status.Described = "claim shop/data" }, "Description", "Describe"},
 		"a clone":             {func(b *bench) { b.s.neighbors.awakeCopies = []string{"pvc-2"} }, "CloneReads", ""},
 		"fewer replicas":      {func(b *bench) { b.s.Volume.Spec.Replicas = 2 }, "ReplicaLeaves", "Repair"},
 		"more, with room":     {func(b *bench) { b.grow("node3"); b.s.Volume.Spec.Replicas = 4 }, "Rebuild", "Repair"},

@@ -53,6 +53,9 @@ func (s *Server) takeSnapshot(ctx context.Context, q *csi.CreateSnapshotRequest)
 	if x.Name != q.GetName() {
 		metav1.SetMetaDataAnnotation(&x.ObjectMeta, NameAnnotation, q.GetName())
 	}
+	if name := q.GetParameters()[kubernetesParameters+"volumesnapshot/name"]; name != "" {
+		metav1.SetMetaDataAnnotation(&x.ObjectMeta, v1alpha1.AnnotationVolumeSnapshot, r.namespace+"/"+name)
+	}
 	if err := s.createOrGet(ctx, x); err != nil {
 		return nil, err
 	}

@@ -651,6 +651,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              described:
+                description: |-
+                  What the extents say about the volume's claim, for a recovery from the disks alone. Absent
+                  until a target has described the volume to its replicas.
+                type: string
               epoch:
                 description: Fencing generation of the newest target.
                 format: int64
@@ -996,7 +1001,7 @@ spec:
                     type: string
                   task:
                     description: 'Work that the volume was woken for in its turn:
-                      Repair, Compare, Scrub or Drop.'
+                      Repair, Compare, Scrub, Drop or Describe.'
                     type: string
                   unusedSince:
                     description: Start of the latest period in which the volume was

@@ -87,6 +87,8 @@ func (c *Core) request(conn ConnID, m *replication.Message, reply Reply) bool {
 		c.grow(m, reply)
 	case replication.Return:
 		return c.returnToKept(m, reply)
+	case replication.Describe:
+		return c.describe(m, reply)
 	case replication.Turn:
 		c.takeTurn(m, reply)
 	case replication.Copied:

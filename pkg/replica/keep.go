@@ -251,7 +251,7 @@ func (c *Core) finishReturn() error {
 	if mutant.On(mutant.ReturnHistory) {
 		rec.History = c.rec.History
 	}
-	rec.Lost, rec.KeptBase = rec.Lost.With(c.restore.lost...), 0
+	rec.Lost, rec.KeptBase, rec.Described = rec.Lost.With(c.restore.lost...), 0, c.rec.Described
 	c.rec = rec
 	if err := c.checkLost(); err != nil {
 		return err

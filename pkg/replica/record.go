@@ -45,6 +45,9 @@ type record struct {
 	// Horizon is the operation after which the store knows every change (horizon.go).
 	// Releases up to v0.2.0 remove it whenever they open the store.
 	Horizon history.Seq `json:"horizon"`
+	// Described is the epoch in which the description of the volume was last stored. Releases
+	// without descriptions remove it whenever they open the store.
+	Described history.Epoch `json:"described,omitempty"`
 	// Running is set while a process has the store open. If it is set at the start, the
 	// last process has crashed.
 	Running bool `json:"running,omitempty"`

@@ -264,6 +264,9 @@ func (c *Core) state() replication.Message {
 	if c.rec.Suspect {
 		m.Flags |= replication.FlagSuspect
 	}
+	if _, describes := c.store.(store.Describer); describes {
+		m.Flags |= replication.FlagDescribes
+	}
 	m.History = c.rec.History.At(m.Seq)
 	switch c.rec.Membership {
 	case replication.Member:

@@ -107,13 +107,15 @@ const (
 	Digests // of the Digest ID, with its Base; release 0.2.0 ignores Base and answers 0
 	Grow    // request: make room for a volume of Size bytes, with Kind Snapshot for one that keeps its content → Done, with Size for that Kind
 
-	Return    // request: be what was kept when the rebuild began → Done: a step is done, ask again; State: it is
+	Return // request: be what was kept when the rebuild began → Done: a step is done, ask again; State: it is
+
+	Describe  // request, only after FlagDescribes: keep the data, a Description → Done
 	typeCount = iota + 1
 )
 
 var typeNames = [...]string{"?", "Hello", "Format", "Adopt", "Begin", "Apply", "Flush", "Read", "Tail", "Ping",
 	"Rebuild", "Changed", "Copy", "State", "Refused", "Done", "Applied", "Data", "TailOp", "Pong", "Extents", "Turn", "Copied",
-	"Snapshots", "SnapshotList", "Settle", "Pull", "Fetch", "Damage", "Freeze", "Thaw", "Digest", "Digests", "Grow", "Return"}
+	"Snapshots", "SnapshotList", "Settle", "Pull", "Fetch", "Damage", "Freeze", "Thaw", "Digest", "Digests", "Grow", "Return", "Describe"}
 
 func (t Type) String() string {
 	if int(t) < len(typeNames) {
@@ -192,6 +194,10 @@ const FlagSuspect = 1
 // gave up, of position Epoch and Base, and Return brings it back. FlagSuspect
 // then tells of that.
 const FlagKept = 2
+
+// FlagDescribes in a State: the replica has an extent that can keep a Description. Older releases
+// neither set nor read it.
+const FlagDescribes = 4
 
 // FlagStable in an Apply: a flush is likely to follow, so acknowledge it when it is stable. A
 // replica may ignore it. In an Applied: all up to Seq is stable; it can come after a later one.

@@ -79,6 +79,11 @@ func (t *Target) Configure(s Settings) {
 	})
 }
 
+// SetDescription has the replicas keep a description of the volume in their extents.
+func (t *Target) SetDescription(d volume.Description) {
+	t.post(func() { t.core.Describe(t.now(), d) })
+}
+
 // connect makes the links those of the addresses.
 func (t *Target) connect(addresses map[quorum.ReplicaID]string) {
 	for id, l := range t.links {

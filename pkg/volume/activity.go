@@ -30,6 +30,8 @@ type shared struct {
 	all    []*peer // every replica known
 	peers  []*peer // the replicas that are kept up to date; the preferred one first
 	voters []*peer // those of them that vote
+	// follows counts the calls of follow: the record or the layout may have changed.
+	follows uint64
 
 	rec Record        // the volume's record, with the epoch of this target
 	sys quorum.System // decides how many voters are enough
@@ -167,6 +169,7 @@ func (s *shared) committed(seq history.Seq) bool {
 // follow rebuilds the list of replicas that are kept up to date: the voters, and those that will
 // vote.
 func (s *shared) follow() {
+	s.follows++
 	old := s.peers
 	s.peers, s.voters = nil, nil
 	for _, id := range s.members() {

@@ -38,6 +38,7 @@ type Core struct {
 	blanks        *blanks
 
 	reconciliations *reconciliations
+	descriptions    *descriptions
 }
 
 // New makes a core; Start begins its work.
@@ -51,12 +52,12 @@ func New(cfg Config) *Core {
 	}
 	c := &Core{shared: s, recovery: &recovery{shared: s}, rebuilds: &rebuilds{shared: s}, repairs: &repairs{shared: s},
 		changes: &changes{shared: s}, growth: &growth{shared: s}, snapshots: &snapshots{shared: s}, reads: &reads{shared: s}, flushes: &flushes{shared: s},
-		verifications: &verifications{shared: s}, blanks: &blanks{shared: s}}
+		verifications: &verifications{shared: s}, blanks: &blanks{shared: s}, descriptions: &descriptions{shared: s}}
 	c.writes = &writes{shared: s, rebuilds: c.rebuilds, repairs: c.repairs}
 	c.reconciliations = &reconciliations{shared: s, writes: c.writes, verifications: c.verifications}
 	// Reconciliations come before writes, so that a busy host cannot keep them out of the window.
-	s.activities = []activity{c.recovery, c.rebuilds, c.repairs, c.changes, c.growth, c.snapshots, c.reconciliations, c.writes, c.reads, c.flushes,
-		c.verifications, c.blanks, &differences{shared: s}}
+	s.activities = []activity{c.descriptions, c.recovery, c.rebuilds, c.repairs, c.changes, c.growth, c.snapshots, c.reconciliations, c.writes,
+		c.reads, c.flushes, c.verifications, c.blanks, &differences{shared: s}}
 	return c
 }
 

@@ -71,6 +71,8 @@ type link struct {
 	begins    bool                // Begin has no answer
 	grows     bool                // Grow has no answer
 	confirms  bool                // it is blank, and the Authority was asked since it said so
+
+	describing describing
 }
 
 // maxQuestions is the number of requests that a replica may leave without an answer.

@@ -32,6 +32,7 @@ type Status struct {
 	Verifying              bool         // a verification is in progress
 	Repaired               RepairResult // of the last request; there was none if it has not ended
 	Rewritten              uint64       // bytes, by all repair requests since the target started
+	Described              string       // the Tag of the last Description that the replicas in sync have answered
 }
 
 // ReplicaStatus describes one replica.

@@ -135,7 +135,7 @@ func (c *cluster) read(r *process, epoch history.Epoch) (replication.Message, []
 	}
 	q := query{conn, bufio.NewReader(conn)}
 	st, err := q.ask(replication.Message{Type: replication.Hello, Epoch: epoch, Volume: volumeName, Replica: r.name, Size: c.shape.size})
-	if err == nil && (replication.Membership(st.Kind) != replication.Member || st.Flags != 0) {
+	if err == nil && (replication.Membership(st.Kind) != replication.Member || st.Flags&^replication.FlagDescribes != 0) {
 		err = fmt.Errorf("it is not a clean member: %v", &st)
 	}
 	var all []byte

@@ -4,7 +4,8 @@
 //	the Volume's PersistentVolume    the annotation
 //	-------------------------------  ---------------------------------------------------
 //	is bound                         describes it and its claim
-//	is released, unbound or gone     stays as it was, marked as released
+//	is about to be deleted with it   stays as it was
+//	is retained, unbound or gone     stays as it was, marked as released
 //	has never been bound             is absent
 //
 // Concurrency: one pass at a time, on the cache.
@@ -94,7 +95,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, nil
 }
 
-// findBinding returns nil for a volume that has never been bound.
+// findBinding returns nil if there is nothing to write.
 func (r *Reconciler) findBinding(ctx context.Context, v *v1alpha1.Volume) (*pv.Binding, error) {
 	var all corev1.PersistentVolumeList
 	if err := r.Client.List(ctx, &all, client.MatchingFields{indexVolume: v.Name}); err != nil {
@@ -117,11 +118,27 @@ func (r *Reconciler) findBinding(ctx context.Context, v *v1alpha1.Volume) (*pv.B
 			newest = &b
 		}
 	}
-	if last := pv.BindingOf(v); newest == nil && last != nil {
-		last.Released = true
-		return last, nil
+	if newest == nil {
+		return release(v, all.Items), nil
 	}
 	return newest, nil
+}
+
+// release returns the binding of a volume without a claim, or nil to leave it as it is. A write
+// would make the deletion of the Volume fail with a conflict.
+func release(v *v1alpha1.Volume, pvs []corev1.PersistentVolume) *pv.Binding {
+	last := pv.BindingOf(v)
+	if last == nil {
+		return nil
+	}
+	for _, p := range pvs {
+		last.ReclaimPolicy = p.Spec.PersistentVolumeReclaimPolicy
+		if ref := p.Spec.ClaimRef; last.ReclaimPolicy == corev1.PersistentVolumeReclaimDelete && ref != nil && ref.UID != "" {
+			return nil
+		}
+	}
+	last.Released = true
+	return last
 }
 
 // isNewer gives several claims of one volume a fixed order, so that the annotation does not flap.

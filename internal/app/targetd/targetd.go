@@ -56,6 +56,8 @@ type Config struct {
 	ReportThrottled func(ctx context.Context, t target.Throttling) error
 	// ReportBusy records whether the volume has much I/O. It may be nil.
 	ReportBusy func(ctx context.Context, l target.Load) error
+	// Describe gives keep each description of the volume, until ctx ends. It may be nil.
+	Describe func(ctx context.Context, keep func(volume.Description))
 }
 
 // Cluster has the settings of the volume, and decides about hosts.
@@ -166,6 +168,9 @@ func (p process) serve(ctx context.Context, l net.Listener) error {
 		if c, is := p.content.(*copied); is {
 			wg.Go(func() { c.run(ctx, p) }) // ends with ctx
 		}
+	}
+	if p.Describe != nil {
+		wg.Go(func() { p.Describe(ctx, p.target.SetDescription) }) // ends with ctx
 	}
 	if p.ReportThrottled != nil {
 		wg.Go(func() { p.watchThrottling(ctx) }) // ends with ctx

@@ -186,7 +186,8 @@ visit(spa_t *spa, zilog_t *zilog, const blkptr_t *bp,
 	collect_t *c = arg;
 
 	(void) spa, (void) zilog;
-	if (zb->zb_object == RING_OBJ)	/* damage there does not matter */
+	/* damage there does not matter */
+	if (zb->zb_object == RING_OBJ || zb->zb_object == DESCRIPTION_OBJ)
 		return (TRAVERSE_VISIT_NO_CHILDREN);
 	if (zb->zb_object != DATA_OBJ || zb->zb_level < 0 || bp == NULL)
 		return (0);

@@ -26,6 +26,7 @@
 //	object 4  metadata    16384 bytes: magic "CASKMETA", version 1, length; content from 64
 //	object 5  regions     an array of TXGs: when each region was last zeroed, even in part
 //	object 6  ring        16 MiB, or missing: the journal's, see ring.c and pkg/store/dmu/internal/journal
+//	object 7  description missing, or as object 4 with magic "CASKDESC", in blocks of 16384 bytes
 //
 // While the ring has writes that the pool lacks, the pool's feature storage.cask:journal is active.
 //

@@ -24,7 +24,7 @@ type medium interface {
 // lockExtent opens the extent, and locks it against other processes.
 func lockExtent(o Options) (medium, error) {
 	how := os.O_RDWR
-	if o.VhostUser != nil {
+	if o.VhostUser != nil || o.readOnly {
 		how = os.O_RDONLY
 	}
 	f, err := os.OpenFile(o.Path, how, 0)

@@ -50,6 +50,8 @@ type Options struct {
 	// VhostUser, if it is set, is the back end that serves the extent. Path then is a file or
 	// directory that all users of this extent lock.
 	VhostUser vhostuser.Source
+
+	readOnly bool // set by Inspect
 }
 
 // compressions are those of Options, in the order of C's numbers (shim.h).

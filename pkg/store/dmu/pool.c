@@ -201,7 +201,7 @@ import_config(nvlist_t *label, const char *path)
 }
 
 int
-cask_import(const char *pool, const char *path)
+pool_import(const char *pool, const char *path, _Bool read_only)
 {
 	nvlist_t *label;
 	int e = label_read(path, &label);
@@ -212,11 +212,19 @@ cask_import(const char *pool, const char *path)
 	nvlist_t *config = import_config(label, path);
 	nvlist_t *props = fnvlist_alloc();
 	fnvlist_add_string(props, "cachefile", "none");
+	if (read_only)
+		fnvlist_add_uint64(props, "readonly", 1);
 	e = spa_import((char *)pool, config, props, ZFS_IMPORT_NORMAL);
 	nvlist_free(props);
 	nvlist_free(config);
 	nvlist_free(label);
 	return (e);
+}
+
+int
+cask_import(const char *pool, const char *path)
+{
+	return (pool_import(pool, path, 0));
 }
 
 /*

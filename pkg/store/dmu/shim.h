@@ -118,6 +118,14 @@ int cask_open(const char *pool, const char *path, cask_cache cache,
 /* v is gone afterwards, unless the answer is CASK_SUSPENDED. May block. */
 int cask_close(cask_vol *v);
 
+/*
+ * Import the pool and open the volume read-only, without a replay. Only
+ * cask_info, cask_get_*, cask_snap_next and cask_view_* may use it.
+ */
+int cask_view_open(const char *pool, const char *path, cask_vol **out);
+int cask_view_read(cask_vol *v, uint64_t off, uint64_t len, void *buf);
+int cask_view_close(cask_vol *v);
+
 /* In bytes. It is set when the pool is created. */
 uint64_t cask_metaslab_size(cask_vol *v);
 
@@ -182,6 +190,11 @@ int cask_changed(cask_vol *v, uint64_t since, uint64_t txg, uint64_t *pairs,
 int cask_set_meta(cask_vol *v, const void *buf, uint64_t len);
 /* ENOENT: none was ever set */
 int cask_get_meta(cask_vol *v, void *buf, uint64_t max, uint64_t *len);
+
+/* the description of the volume; it is stable with its TXG */
+int cask_set_description(cask_vol *v, const void *buf, uint64_t len);
+/* ENOENT: none was ever set */
+int cask_get_description(cask_vol *v, void *buf, uint64_t max, uint64_t *len);
 
 /*
  * What the replay of the log has lost, as "offset+length …", until it is

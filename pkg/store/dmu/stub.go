@@ -24,6 +24,9 @@ func Create(Options) (*Store, error) { return nil, ErrUnsupported }
 // Open returns ErrUnsupported.
 func Open(Options) (*Store, error) { return nil, ErrUnsupported }
 
+// Inspect returns ErrUnsupported.
+func Inspect(Options, func(store.View) error) error { return ErrUnsupported }
+
 // WaitForSpace does nothing in this build.
 func WaitForSpace(context.Context) {}
 

@@ -82,15 +82,14 @@ release(cask_vol *v)
 	free(v);
 }
 
-int
-cask_open(const char *pool, const char *path, cask_cache cache,
-    _Bool accept_loss, cask_vol **out)
+static cask_vol *
+allocate(const char *pool, const char *path)
 {
 	cask_vol *v = calloc(1, sizeof (*v));
 
 	if (v == NULL || (v->fresh = calloc(1, FRESH_BYTES)) == NULL) {
 		free(v);
-		return (ENOMEM);
+		return (NULL);
 	}
 	(void) snprintf(v->pool, sizeof (v->pool), "%s", pool);
 	(void) snprintf(v->name, sizeof (v->name), "%s/vol", pool);
@@ -100,15 +99,33 @@ cask_open(const char *pool, const char *path, cask_cache cache,
 	mutex_init(&v->mark_lock, NULL, MUTEX_DEFAULT, NULL);
 	mutex_init(&v->spilled.lock, NULL, MUTEX_DEFAULT, NULL);
 	mutex_init(&v->parents.lock, NULL, MUTEX_DEFAULT, NULL);
+	return (v);
+}
+
+static int
+own_dataset(cask_vol *v, boolean_t read_only)
+{
+	int e = dmu_objset_own(v->name, DMU_OST_ZVOL, read_only, B_FALSE, v,
+	    &v->os);
+
+	if (e != 0)
+		return (e);
+	v->spa = dmu_objset_spa(v->os);
+	return (hold_objects(v));
+}
+
+int
+cask_open(const char *pool, const char *path, cask_cache cache,
+    _Bool accept_loss, cask_vol **out)
+{
+	cask_vol *v = allocate(pool, path);
+
+	if (v == NULL)
+		return (ENOMEM);
 	v->parents.n = cache.parents;
 	v->caches_records = cache.records;
 	v->accept_loss = accept_loss;
-	int e = dmu_objset_own(v->name, DMU_OST_ZVOL, B_FALSE, B_FALSE, v,
-	    &v->os);
-	if (e == 0) {
-		v->spa = dmu_objset_spa(v->os);
-		e = hold_objects(v);
-	}
+	int e = own_dataset(v, B_FALSE);
 	if (e == 0)
 		e = recover(v);
 	if (e != 0) {
@@ -134,6 +151,48 @@ cask_close(cask_vol *v)
 	release(v);
 	int e = cask_export(pool);
 	return (flushed != 0 ? flushed : e);
+}
+
+int
+cask_view_close(cask_vol *v)
+{
+	char pool[ZFS_MAX_DATASET_NAME_LEN];
+	spa_t *spa;
+
+	memcpy(pool, v->pool, sizeof (pool));
+	release(v);
+	/* an export waits for that only if the pool is writable */
+	if (spa_open(pool, &spa, FTAG) == 0) {
+		spa_evicting_os_wait(spa);
+		spa_close(spa, FTAG);
+	}
+	return (cask_export(pool));
+}
+
+int
+cask_view_open(const char *pool, const char *path, cask_vol **out)
+{
+	cask_vol *v = allocate(pool, path);
+	int e = v == NULL ? ENOMEM : pool_import(pool, path, 1);
+
+	if (e != 0) {
+		if (v != NULL)
+			release(v);
+		return (e);
+	}
+	if ((e = own_dataset(v, B_TRUE)) != 0)
+		(void) cask_view_close(v);
+	else
+		*out = v;
+	return (e);
+}
+
+int
+cask_view_read(cask_vol *v, uint64_t off, uint64_t len, void *buf)
+{
+	if (off > v->size || len > v->size - off)
+		return (EINVAL);
+	return (dmu_read(v->os, DATA_OBJ, off, len, buf, DMU_READ_NO_PREFETCH));
 }
 
 void

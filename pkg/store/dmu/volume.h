@@ -15,6 +15,7 @@
 #define	META_OBJ	4ULL
 #define	REGION_OBJ	5ULL
 #define	RING_OBJ	6ULL
+#define	DESCRIPTION_OBJ	7ULL
 
 #define	MARK_MAGIC	0x4b52414d4b534143ULL	/* "CASKMARK" */
 #define	META_MAGIC	0x4154454d4b534143ULL	/* "CASKMETA" */
@@ -72,6 +73,10 @@ typedef struct {
 /* Object 6, frozen: see ring.c. */
 #define	RING_BLOCK	(128ULL << 10)
 #define	RING_BLOCKS	(CASK_RING_BYTES / RING_BLOCK)
+
+/* Object 7, frozen: laid out as object 4, in as many blocks as it needs. */
+#define	DESCRIPTION_MAGIC	0x435345444b534143ULL	/* "CASKDESC" */
+#define	DESCRIPTION_BLOCK	16384ULL
 
 /*
  * A write-back cannot be refused. So the journal takes writes only while the
@@ -282,6 +287,9 @@ int log_fetch(void *arg, uint64_t arg2, lr_write_t *lr, char *buf,
 int apply_unmap(cask_vol *v, const op_t *op, int may_block);
 /* Free what the mark record says is still to be freed. */
 int finish_free(cask_vol *v);
+
+/* pool.c: a pool that is read-only gets no write, not even of a label. */
+int pool_import(const char *pool, const char *path, _Bool read_only);
 
 /* label.c: the first label that can be read. ENOENT: the extent is blank */
 int label_read(const char *path, nvlist_t **label);

@@ -28,6 +28,8 @@ type options struct {
 	log    logs.Options
 	engine dmu.Options
 	replay string // path of an extent
+	// inspect has names of extents, separated by commas.
+	inspect string
 
 	// afterOpen may be nil. An open must not wait for space: no target could be told why.
 	afterOpen func()
@@ -50,6 +52,13 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	if o.inspect != "" {
+		if err := o.inspectExtents(ctx, os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, "cask-replica:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	o.afterOpen, o.WaitsForSpace = func() { dmu.WaitForSpace(ctx) }, dmu.WaitsForSpace
 	o.OpenStore, o.CreateStore = o.open, o.create
 	if err := replicad.Run(ctx, o.Config); err != nil {
@@ -77,6 +86,7 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 	f.BoolVar(&o.engine.NoJournal, "no-journal", false, "persist writes with the ZFS intent log (ZIL) instead of the journal; slower")
 	f.StringVar(&o.replay, "replay", "", "bring this extent's file up to date after a crash, so that stock ZFS can import it, and exit")
 	f.BoolVar(&o.engine.AcceptLoss, "accept-loss", false, "with --replay: if damage stops the replay, keep what can be read and discard the rest")
+	f.StringVar(&o.inspect, "inspect", "", "print a line of JSON about each of these extents, VOLUME-rN separated by commas, without changing them, and exit; needs --ioc or --pool-dir")
 	o.Keys.Flags(f)
 	o.log.Flags(f)
 	version.Flag(f)
@@ -95,6 +105,9 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 func (o options) check() error {
 	switch {
 	case o.replay != "":
+	case o.inspect != "" && o.Socket == "" && o.PoolDir == "":
+		return errors.New("cask-replica: --inspect needs --ioc SOCKET or --pool-dir DIRECTORY")
+	case o.inspect != "":
 	case o.engine.AcceptLoss:
 		return errors.New("cask-replica: --accept-loss needs --replay FILE")
 	case o.Volume == "" || o.Replica == "" || o.PoolDir == "" && o.Place == "" && o.Dataset == "":

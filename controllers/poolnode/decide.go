@@ -42,7 +42,7 @@ const (
 // Volumes.
 func buildFileConfig(base ioc.FileConfig, pool *v1alpha1.StoragePool, volumes []v1alpha1.Volume) ioc.FileConfig {
 	cfg := base
-	cfg.Limits = readLimits(pool)
+	cfg.Limits, cfg.FormerNodes = readLimits(pool), strings.Join(pool.FormerNames(base.Node), ",")
 	recorded := findNodeEntry(pool, base.Node).PoolID
 	switch {
 	case pool.GivenUp(recorded), pool.Spec.Devices != nil: // with devices it has no data
@@ -132,7 +132,7 @@ func findWarning(cfg ioc.FileConfig, o observation, unlisted []v1alpha1.Unlisted
 		return ReasonLowSpace, fmt.Sprintf("less than the reserve of %d%% is free in %s; free up space or add nodes to the pool",
 			cfg.Limits.ReservePercent, cfg.Dir)
 	case len(orphans) > 0:
-		return ReasonOrphans, fmt.Sprintf("%d extents belong to no Volume and are kept: %s; to get their data back, see docs/restore-objects.md; once you are sure that they are not needed, delete their files in %s/extents",
+		return ReasonOrphans, fmt.Sprintf("%d extents belong to no Volume and are kept: %s; to get their data back, run kubectl cask recover; once you are sure that they are not needed, delete their files in %s/extents",
 			len(orphans), joinFirstNames(orphans), cfg.Dir)
 	case o.shared && cfg.Limits.ReservePercent < sharedReservePercent:
 		return ReasonShared, describeSharedFileSystem(cfg)

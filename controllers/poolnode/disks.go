@@ -78,5 +78,8 @@ func (a *Agent) diskOf(ctx context.Context, extent string) (string, error) {
 			return r.Disk, nil
 		}
 	}
+	if client.IgnoreNotFound(err) == nil {
+		err = disks.ErrUnlisted
+	}
 	return "", &ioc.Error{Code: ioc.CodeUnavailable, Object: fmt.Sprintf("extent %q", extent), Detail: "no Volume has it", Cause: err}
 }

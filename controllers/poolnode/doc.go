@@ -10,7 +10,8 @@
 // The pool ID recorded in the StoragePool's status must be the directory's. A
 // directory is made into a pool only when no ID is recorded for this node, no
 // Volume has a replica on it, and it is empty. A disk that was replaced on
-// purpose is accepted by the annotation AnnotationReplaceDisk.
+// purpose is accepted by the annotation AnnotationReplaceDisk, and one from a node with another
+// name by v1alpha1.AnnotationRenamedNodes.
 //
 // # Extents without a Volume
 //

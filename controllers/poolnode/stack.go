@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,8 @@ type stack struct {
 	disks     *disks.Pool
 	daemons   *qsd.Engine
 	poll      *atomic.Bool
+
+	formerNodes atomic.Pointer[string] // set by observe, before a disk is opened
 }
 
 // buildStack puts mounts and sockets in the temporary directory, which the pod shares with SPDK.
@@ -31,7 +34,7 @@ func (a *Agent) buildStack(directory *ioc.FileEngine, spec v1alpha1.StoragePoolS
 	s := &stack{PrivateEngine: directory, directory: directory}
 	files := a.Base
 	files.Dir = filepath.Join(os.TempDir(), "disks")
-	var format disks.Format = disks.XFS{Files: files}
+	var format disks.Format = disks.XFS{Files: files, FormerNodes: func() string { return *s.formerNodes.Load() }}
 	if spec.SPDK != nil {
 		target := &spdk.Target{Dir: os.TempDir(), SCSI: spec.SPDK.Protocol == "scsi"}
 		format, s.poll = target, &target.Poll
@@ -52,6 +55,7 @@ func (a *Agent) buildStack(directory *ioc.FileEngine, spec v1alpha1.StoragePoolS
 func (s *stack) observe(ctx context.Context, t disks.Desired) observation {
 	o := observation{disks: t.Before.Disks}
 	s.directory.SetLimits(t.Limits)
+	s.formerNodes.Store(new(strings.Join(t.Pool.FormerNames(t.Before.Name), ",")))
 	if s.poll != nil {
 		s.poll.Store(t.Pool.Spec.Polling)
 	}

@@ -95,7 +95,8 @@ func (plan *Plan) planDaemonSet(s *State, want *appsv1.DaemonSet) {
 		if s.Pool.DeletionTimestamp == nil {
 			plan.Create = want
 		}
-	case s.DaemonSet.Annotations[resources.AnnotationHash] != want.Annotations[resources.AnnotationHash]:
+	case s.DaemonSet.Annotations[resources.AnnotationHash] != want.Annotations[resources.AnnotationHash],
+		s.DaemonSet.Annotations[v1alpha1.AnnotationReplicaImage] != want.Annotations[v1alpha1.AnnotationReplicaImage]:
 		have := s.DaemonSet.DeepCopy()
 		have.Labels, have.Annotations, have.Spec = want.Labels, want.Annotations, want.Spec
 		plan.Update = have

@@ -17,8 +17,8 @@
 //	extents/.trash-NAME.json  a deletion decided: finished at the next start
 //	extents/.trash-*.img      content whose deletion was decided
 //
-// The marker cask-pool.json is written once, when the directory is first used
-// and holds nothing else. From then on a directory without it, or with another
+// The marker cask-pool.json is written when the directory is first used and holds
+// nothing else, and again when its node is renamed. From then on a directory without it, or with another
 // one, is refused: most likely the disk is not mounted and the files would go to
 // the root file system. A record is the commit point of creation and, renamed,
 // of deletion; each file is synced before it is renamed into place, and the

@@ -33,6 +33,9 @@ type FileConfig struct {
 	// ExpectID is the pool ID recorded elsewhere for this directory; any
 	// other is refused. Empty: none is recorded.
 	ExpectID string
+	// FormerNodes has earlier names of this node, separated by commas. A directory that was
+	// created under one of them is accepted, and gets the present name.
+	FormerNodes string
 	// FirstUse allows an empty directory to be made into a pool.
 	FirstUse bool
 	// NewID is the pool ID that it gets then. Empty: a random one.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -44,8 +43,17 @@ func (e *FileEngine) openMarker() error {
 	if err != nil {
 		return err
 	}
+	renamed := m.Node != e.cfg.Node && slices.Contains(strings.Split(e.cfg.FormerNodes, ","), m.Node)
+	if renamed {
+		m.Node = e.cfg.Node
+	}
 	if err := e.judge(m); err != nil {
 		return err
+	}
+	if renamed {
+		if err := replaceFile(e.dir, fileNames{tmp: markerTmp, final: markerName}, encode(m)); err != nil {
+			return ioError("pool directory "+e.cfg.Dir, "cannot write the node's new name into "+markerName, err)
+		}
 	}
 	e.id = m.PoolID
 	return nil
@@ -62,8 +70,8 @@ func (e *FileEngine) judge(m marker) error {
 			"it belongs to StoragePool %q, not %q; give each pool a directory of its own", m.Pool, e.cfg.Pool))
 	case m.Node != e.cfg.Node:
 		return dirError(CodeForeign, e.cfg.Dir, fmt.Sprintf(
-			"it was created on node %q, this is %q; if the node was renamed, correct \"node\" in %s, else mount this node's own disk",
-			m.Node, e.cfg.Node, filepath.Join(e.cfg.Dir, markerName)))
+			"it was created on node %q, this is %q; mount this node's own disk, or if the node was renamed, run: "+
+				"kubectl annotate --overwrite storagepool %s cask.storage/renamed-nodes=%[1]s=%[2]s", m.Node, e.cfg.Node, e.cfg.Pool))
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func (s Settings) IOC(p *v1alpha1.StoragePool, holding []string) *appsv1.DaemonS
 			},
 		},
 	}
-	d.Annotations = map[string]string{AnnotationHash: hash(d.Spec)}
+	d.Annotations = map[string]string{AnnotationHash: hash(d.Spec), v1alpha1.AnnotationReplicaImage: s.image("replica")}
 	return d
 }
 

@@ -16,12 +16,40 @@ var _ ioc.PrivateEngine = (*Pool)(nil)
 
 var errGivenUp = errors.New("the disk is declared lost")
 
+// ErrUnlisted is the class of the error of Config.Where for an extent that no Volume has.
+var ErrUnlisted = errors.New("the extent is not listed")
+
+// findDisk is diskOf for an extent that exists. So that it can be recovered, one without a Volume
+// is looked for on all disks.
+func (p *Pool) findDisk(ctx context.Context, name string) (disk, error) {
+	d, err := p.diskOf(ctx, name)
+	if !errors.Is(err, ErrUnlisted) {
+		return d, err
+	}
+	all, _ := p.now()
+	all = slices.DeleteFunc(all, func(d disk) bool {
+		return !slices.ContainsFunc(d.extents, func(x ioc.Extent) bool { return x.Name == name })
+	})
+	switch len(all) {
+	case 0:
+		return disk{}, err
+	case 1:
+		return p.openDisk(name, all[0].id)
+	}
+	return disk{}, &ioc.Error{Code: ioc.CodeBusy, Object: fmt.Sprintf("extent %q", name), Detail: "several disks of this node have it; remove all but one"}
+}
+
 // diskOf returns the open disk of an extent.
 func (p *Pool) diskOf(ctx context.Context, name string) (disk, error) {
 	id, err := p.Where(ctx, name)
 	if err != nil {
 		return disk{}, err
 	}
+	return p.openDisk(name, id)
+}
+
+// openDisk returns the disk with this ID if it is open. name is that of an extent on it.
+func (p *Pool) openDisk(name, id string) (disk, error) {
 	all, t := p.now()
 	d := disk{state: v1alpha1.DiskMissing}
 	if i := slices.IndexFunc(all, func(d disk) bool { return id != "" && d.id == id }); i >= 0 {
@@ -52,7 +80,7 @@ func (p *Pool) Create(ctx context.Context, name string, size uint64) (string, er
 
 // Open implements ioc.Engine.
 func (p *Pool) Open(ctx context.Context, name string) (ioc.Extent, error) {
-	d, err := p.diskOf(ctx, name)
+	d, err := p.findDisk(ctx, name)
 	if err != nil {
 		return ioc.Extent{}, err
 	}
@@ -94,7 +122,7 @@ func (p *Pool) Delete(ctx context.Context, name string) error {
 
 // Handle implements ioc.Private.
 func (p *Pool) Handle(ctx context.Context, name string) (ioc.Extent, *os.File, error) {
-	d, err := p.diskOf(ctx, name)
+	d, err := p.findDisk(ctx, name)
 	if err != nil {
 		return ioc.Extent{}, nil, err
 	}

@@ -19,6 +19,8 @@ import (
 type XFS struct {
 	// Files is for each disk, which is mounted below Files.Dir.
 	Files ioc.FileConfig
+	// FormerNodes returns the present value for Files.FormerNodes. It may be nil.
+	FormerNodes func() string
 }
 
 const xfsLabel = "cask"
@@ -48,6 +50,9 @@ func (XFS) Make(_ context.Context, d blockdev.Device, id string) error {
 func (x XFS) Open(ctx context.Context, d blockdev.Device, id string) (_ Store, err error) {
 	cfg := x.Files
 	cfg.Dir, cfg.NewID, cfg.FirstUse = filepath.Join(cfg.Dir, id), id, true
+	if x.FormerNodes != nil {
+		cfg.FormerNodes = x.FormerNodes()
+	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,9 @@ package origin
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"github.com/cask-storage/cask/pkg/block"
 )
@@ -19,6 +21,23 @@ func (d *Device) WriteHead(ctx context.Context) error {
 		return d.err
 	}
 	return d.writeState(unfinished)
+}
+
+// Info is what the head of a copy says.
+type Info struct {
+	Size   uint64 // of the source
+	Copied bool
+	Name   string // of the source, for people
+}
+
+// ReadInfo reads the first 512 bytes of the device below. It reports false if they are no head.
+func ReadInfo(b []byte) (Info, bool) {
+	if len(b) < nameAt+nameBytes || string(b[:len(magic)]) != magic {
+		return Info{}, false
+	}
+	size := binary.LittleEndian.Uint64(b[16:])
+	state, err := parseHeader(b, size)
+	return Info{Size: size, Copied: state != unfinished, Name: strings.TrimRight(string(b[nameAt:nameAt+nameBytes]), "\x00\n")}, err == nil
 }
 
 // writeState writes the head with this state. A head never goes back to an earlier state.

@@ -53,6 +53,15 @@ func (w *pooledWorld) run(name string, f func(*pooledWorld)) {
 }
 
 func (w *pooledWorld) startIOC(node string) {
+	w.runIOC(node)
+	w.eventually("IO container", func() string {
+		_, err := w.gates[node].Status(w.Context())
+		return errText(err)
+	})
+}
+
+// runIOC does not wait until the directory is open.
+func (w *pooledWorld) runIOC(node string) {
 	o := poolnode.Options("p")
 	o.Controller.SkipNameValidation = new(true)
 	mgr, err := ctrl.NewManager(apitest.InPod(as(w.cfg, "cask-ioc"), "ioc-p-"+node, node), o)
@@ -69,10 +78,6 @@ func (w *pooledWorld) startIOC(node string) {
 		_ = errors.Join(<-ended, agent.Close()) // the test that started it may have ended
 		delete(w.stops, node)
 	}
-	w.eventually("IO container", func() string {
-		_, err := gate.Status(w.Context())
-		return errText(err)
-	})
 }
 
 func (w *pooledWorld) createExtent(node, name string) {

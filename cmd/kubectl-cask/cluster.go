@@ -25,8 +25,8 @@ var commands = []func(cl *cluster) *cobra.Command{
 	backupsCommand, restoreCommand, downloadCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	promoteCommand, demoteCommand, resyncCommand,
-	rebalanceCommand, preflightCommand, uninstallCommand,
 	undeleteCommand, purgeCommand, importCommand, exportCommand,
+	rebalanceCommand, recoverCommand, preflightCommand, uninstallCommand,
 }
 
 // useLog has the libraries of Kubernetes log through l.

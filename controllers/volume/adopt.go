@@ -20,6 +20,7 @@ import (
 //	--------------------------------------------  -------------------------------------------
 //	it is named after a claim that is not bound   It is placed at once.
 //	a person has chosen (AnnotationAdopt)         These extents are adopted, or it is placed.
+//	kubectl cask recover has not chosen yet       It waits.
 //	its own Deployments or Services exist         It waits: a target may still serve it.
 //	a node or a disk has not been searched        It waits.
 //	it is deleted, or has an owner                It waits: adopted extents are deleted with it.
@@ -59,7 +60,8 @@ func (p *pass) recoverReplicas() bool {
 		return a.clearChoice()
 	}
 	wiped := p.want.Initialized || p.want.Epoch != 0 || len(p.want.Voters) != 0 || p.built()
-	if !wiped && !p.Past.Uncertain && len(a.extents) == 0 {
+	_, recovering := p.Volume.Annotations[v1alpha1.AnnotationRecovering]
+	if !wiped && !recovering && !p.Past.Uncertain && len(a.extents) == 0 {
 		return true
 	}
 	a.unsearched = p.unsearchedPlaces()
@@ -71,6 +73,8 @@ func (p *pass) recoverReplicas() bool {
 		a.adoptExtents(chosen)
 	case decided && !wiped:
 		return a.clearOldUse()
+	case recovering:
+		a.waitForChoice("kubectl cask recover is creating its objects; if that was interrupted, run it again")
 	case wiped:
 		a.waitForChoice("its status no longer says where its replicas are, and a target may still serve it; " +
 			"if you have a current copy of the object, restore the whole status from it")
@@ -138,8 +142,9 @@ func (a adoption) describeOptions() string {
 	if len(labels) == 0 {
 		labels = []string{adoptNone}
 	}
-	return fmt.Sprintf("%sFound: %s. Read docs/restore-objects.md, keep in the list only extents that belong together, and adopt them: %s%s",
-		text, listFew(a.extents), command, strings.Join(labels, ","))
+	return fmt.Sprintf("%sFound: %s. To read them and get a plan, run kubectl cask recover %s. "+
+		"Or read docs/restore-objects.md, keep in the list only extents that belong together, and adopt them: %s%s",
+		text, listFew(a.extents), a.Volume.Name, command, strings.Join(labels, ","))
 }
 
 // readChoice parses v1alpha1.AnnotationAdopt. A choice that was made for an earlier object is ignored.
@@ -179,6 +184,10 @@ func (a adoption) adoptExtents(extents []foundExtent) {
 	st := a.want
 	st.Voters, st.VoterZones, st.LocalZone, st.Refused, st.Provisioning = nil, nil, "", "", ""
 	st.Epoch, st.Holder, st.Initialized, st.Level = max(st.Epoch+1, a.Now.Unix()), adoptedHolder, true, string(quorum.One)
+	if known, _ := readLastKnown(a.Volume); known.Promised > 0 { // a recovery from the disks: no clock is trusted, and no old host
+		st.Epoch = max(st.Epoch, known.Promised+1)
+		st.LostEpoch = st.Epoch
+	}
 	for _, x := range extents {
 		st.Replicas = append(st.Replicas, v1alpha1.VolumeReplica{ID: x.Replica, Node: x.node, Pool: x.pool, Disk: x.Disk, State: v1alpha1.ReplicaUnknown})
 		st.Voters = append(st.Voters, x.Replica)
@@ -218,6 +227,7 @@ func (a adoption) clearChoice() bool {
 	}
 	next := a.Volume.DeepCopy()
 	delete(next.Annotations, v1alpha1.AnnotationAdopt)
+	delete(next.Annotations, v1alpha1.AnnotationRecovering)
 	a.plan.Update = append(a.plan.Update, next)
 	return false
 }

@@ -31,7 +31,8 @@
 // # Restored, edited and abandoned objects
 //
 // A Volume without replicas is placed only if it is new. Otherwise its extents are adopted, or
-// it waits: see the table in adopt.go. A new Volume whose claim is deleted before it is bound is
+// it waits: see the table in adopt.go. kubectl cask recover chooses extents in the same way.
+// A new Volume whose claim is deleted before it is bound is
 // deleted too (abandoned.go). Deleted objects are created again, and the fields that I/O needs
 // are put back (edits.go, services.go). While hosts could not connect again, the condition
 // Reachable is False and the state is not Healthy (reachable.go).

@@ -96,12 +96,16 @@ func (p *pass) undoDeploymentEdits(have, want *appsv1.Deployment) bool {
 }
 
 // removeLeftovers deletes the Deployments and Services that a backup has brought back for
-// replicas that the volume no longer has. Their extents stay.
+// replicas that the volume no longer has, and those of replicas that a revival has given up. Their
+// extents stay.
 func (p *pass) removeLeftovers() {
 	remove := func(o client.Object) {
 		id := o.GetLabels()[v1alpha1.LabelReplica]
 		listed := slices.ContainsFunc(p.want.Replicas, func(r v1alpha1.VolumeReplica) bool { return r.ID == id })
-		if !listed && o.GetName() == resources.ReplicaName(p.Volume.Name, id) && metav1.GetControllerOf(o) == nil && o.GetDeletionTimestamp() == nil {
+		n, numbered := replicaNumber(id)
+		givenUp := p.want.LostEpoch != 0 && numbered && n < p.want.NextReplica // not one that the cached Volume does not have yet
+		leftover := metav1.GetControllerOf(o) == nil || givenUp
+		if !listed && leftover && o.GetName() == resources.ReplicaName(p.Volume.Name, id) && o.GetDeletionTimestamp() == nil {
 			p.plan.Delete = append(p.plan.Delete, o)
 		}
 	}

@@ -19,27 +19,15 @@ import (
 // that extent says so. If the node of its successor is missing after a restore, the pools show
 // a complete set of old data. Backups keep annotations, so one has the places of the replicas.
 
-// lastKnown is the value of v1alpha1.AnnotationReplicas.
-type lastKnown struct {
-	Next     int32          `json:"next"` // a lower number that is not listed was removed
-	Replicas []knownReplica `json:"replicas"`
-}
-
-type knownReplica struct {
-	ID   string `json:"id"`
-	Node string `json:"node"`
-	Pool string `json:"pool"`
-}
-
 // recordReplicas plans to bring the annotation up to date.
 func (p *pass) recordReplicas() error {
 	if len(p.want.Replicas) == 0 || p.plan.Finalize != nil || !p.stays() {
 		return nil
 	}
-	known := lastKnown{Next: p.want.NextReplica}
+	known := v1alpha1.KnownReplicas{Next: p.want.NextReplica}
 	for _, r := range p.want.Replicas {
 		if !members.Left(p.want, r) {
-			known.Replicas = append(known.Replicas, knownReplica{r.ID, r.Node, r.Pool})
+			known.Replicas = append(known.Replicas, v1alpha1.KnownReplica{ID: r.ID, Node: r.Node, Pool: r.Pool})
 		}
 	}
 	text, err := json.Marshal(known)
@@ -63,7 +51,7 @@ func (r *Reconciler) annotateReplicas(ctx context.Context, v *v1alpha1.Volume, v
 }
 
 // readLastKnown parses the annotation. Without one, nothing is known.
-func readLastKnown(v *v1alpha1.Volume) (known lastKnown, err error) {
+func readLastKnown(v *v1alpha1.Volume) (known v1alpha1.KnownReplicas, err error) {
 	if text := v.Annotations[v1alpha1.AnnotationReplicas]; text != "" {
 		err = json.Unmarshal([]byte(text), &known)
 	}
@@ -84,7 +72,7 @@ func (a adoption) findStaleSign() string {
 	}
 	for _, x := range a.extents {
 		n, numbered := replicaNumber(x.Replica)
-		listed := slices.Contains(known.Replicas, knownReplica{x.Replica, x.node, x.pool})
+		listed := slices.Contains(known.Replicas, v1alpha1.KnownReplica{ID: x.Replica, Node: x.node, Pool: x.pool})
 		if numbered && n < known.Next && !listed {
 			return fmt.Sprintf("extent %s was not a replica when the backup was made, so its data may be old", x.label())
 		}
@@ -100,11 +88,11 @@ func (s *State) reportsIn(node, pool string) bool {
 }
 
 // listDeployedReplicas reads the nodes of replicas from restored Deployments, which older backups have too.
-func (a adoption) listDeployedReplicas() (all []knownReplica) {
+func (a adoption) listDeployedReplicas() (all []v1alpha1.KnownReplica) {
 	for _, name := range slices.Sorted(maps.Keys(a.Deployments)) {
 		d := a.Deployments[name]
 		if id, node := d.Labels[v1alpha1.LabelReplica], resources.PinnedNode(&d); id != "" && node != "" {
-			all = append(all, knownReplica{ID: id, Node: node})
+			all = append(all, v1alpha1.KnownReplica{ID: id, Node: node})
 		}
 	}
 	return all

@@ -94,7 +94,7 @@ func (p *pass) mayHaveExtentOn(n *corev1.Node) bool {
 		return false
 	}
 	known, _ := readLastKnown(p.Volume) // one that cannot be read names no node
-	unreported := slices.ContainsFunc(known.Replicas, func(r knownReplica) bool { return r.Node == n.Name && !p.reportsIn(r.Node, r.Pool) })
+	unreported := slices.ContainsFunc(known.Replicas, func(r v1alpha1.KnownReplica) bool { return r.Node == n.Name && !p.reportsIn(r.Node, r.Pool) })
 	onlyNode := State{Volume: p.Volume, Pools: p.Pools, Nodes: []corev1.Node{*n}}
 	return unreported || len(onlyNode.unsearchedPlaces()) > 0
 }

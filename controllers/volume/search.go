@@ -20,9 +20,7 @@ type foundExtent struct {
 }
 
 // label names the extent in messages and in v1alpha1.AnnotationAdopt.
-func (x foundExtent) label() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s@%s/%s/%s", x.Replica, x.node, x.pool, x.Disk), "/")
-}
+func (x foundExtent) label() string { return x.Label(x.node, x.pool) }
 
 func (x foundExtent) String() string {
 	text := x.label()

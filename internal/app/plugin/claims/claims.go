@@ -76,6 +76,7 @@ func Bind(ctx context.Context, c client.Client, v *v1alpha1.Volume, b pv.Binding
 // reserve creates the PersistentVolume, or takes over the one of an earlier call. claim is the UID
 // of its claim, if that exists.
 func reserve(ctx context.Context, c client.Client, want *corev1.PersistentVolume, claim types.UID) error {
+	want.Spec.ClaimRef.UID = claim // a claim that was bound before accepts no other reference
 	var have corev1.PersistentVolume
 	err := c.Get(ctx, client.ObjectKeyFromObject(want), &have)
 	switch ref := have.Spec.ClaimRef; {

@@ -29,7 +29,7 @@ func Findings(f *Facts) []Finding {
 		uploadFindings,
 		rollbackFindings, sourceFindings,
 		replicationFindings,
-		growthFindings,
+		growthFindings, recoveryFindings,
 	} {
 		all = append(all, rule(f)...)
 	}
@@ -57,7 +57,7 @@ func claimFindings(f *Facts) []Finding {
 		return one("use the tools of that driver", "PersistentVolume %s does not belong to Cask.", f.PV.Name)
 	}
 	if f.PV != nil {
-		return one("look for the Volume in a backup; its extents are still in the pools unless the claim was deleted",
+		return one("run `kubectl cask recover`; its extents are still in the pools unless the claim was deleted",
 			"PersistentVolume %s exists, but its Volume is gone.", f.PV.Name)
 	}
 	class := "(none)"

@@ -88,7 +88,7 @@ func (g *gatherer) find(ctx context.Context) error {
 		if g.facts.Volume = g.findDeleted(ctx, namespace+"/"+claim); g.facts.Volume != nil {
 			return g.fromVolume(ctx)
 		}
-		return fmt.Errorf("no Volume %q and no PersistentVolumeClaim %q in namespace %q: %w; see `kubectl cask volumes`",
+		return fmt.Errorf("no Volume %q and no PersistentVolumeClaim %q in namespace %q: %w; see `kubectl cask volumes`, or `kubectl cask recover` after a loss of objects",
 			g.name.Name, claim, namespace, ErrNotFound)
 	}
 	g.facts.Claim = pvc

@@ -85,9 +85,9 @@ type ClaimProof struct {
 	// When its newest backup was taken.
 	// +optional
 	LastBackupAt *metav1.Time `json:"lastBackupAt,omitempty"`
-	// When the newest backup was taken of which verification has read all parts.
+	// When the last complete round of verification began. All that was stored before has been read since.
 	// +optional
-	VerifiedBackupAt *metav1.Time `json:"verifiedBackupAt,omitempty"`
+	VerifiedAt *metav1.Time `json:"verifiedAt,omitempty"`
 	// When the newest backup was taken that has passed a drill.
 	// +optional
 	ProvenBackupAt *metav1.Time `json:"provenBackupAt,omitempty"`

@@ -226,7 +226,10 @@ type ReplicationStatus struct {
 	// +listMapKey=name
 	// +optional
 	Claims []ReplicatedClaim `json:"claims,omitempty"`
-	// Conditions of the Replication: Ready, and StoreReadable.
+	// How far the verification of the stored points is. The primary verifies them.
+	// +optional
+	Verification *SeriesVerification `json:"verification,omitempty"`
+	// Conditions of the Replication: Ready, StoreReadable and Intact.
 	// +listType=map
 	// +listMapKey=type
 	// +optional

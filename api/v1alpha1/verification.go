@@ -15,6 +15,12 @@ type SeriesVerification struct {
 	// How much of the present round is done, in thousandths.
 	// +optional
 	Permille int32 `json:"permille,omitempty"`
+	// When the last share began that was read to its end.
+	// +optional
+	ReadAt *metav1.Time `json:"readAt,omitempty"`
+	// UID of the last mover pod whose report is recorded.
+	// +optional
+	Mover string `json:"mover,omitempty"`
 	// When the last complete round began. It has read all parts that existed then.
 	// +optional
 	CoveredAt *metav1.Time `json:"coveredAt,omitempty"`
@@ -32,7 +38,8 @@ type SeriesVerification struct {
 	RetryAt *metav1.Time `json:"retryAt,omitempty"`
 }
 
-// Reasons of a Backup's condition Intact. It has none until verification has covered it.
+// Reasons of the condition Intact of a Backup or a Replication. It is absent until verification has
+// found damage, or has read everything.
 const (
 	ReasonPartsVerified = "PartsVerified" // True
 	ReasonPartsDamaged  = "PartsDamaged"  // False

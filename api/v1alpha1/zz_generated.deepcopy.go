@@ -294,8 +294,8 @@ func (in *ClaimProof) DeepCopyInto(out *ClaimProof) {
 		in, out := &in.LastBackupAt, &out.LastBackupAt
 		*out = (*in).DeepCopy()
 	}
-	if in.VerifiedBackupAt != nil {
-		in, out := &in.VerifiedBackupAt, &out.VerifiedBackupAt
+	if in.VerifiedAt != nil {
+		in, out := &in.VerifiedAt, &out.VerifiedAt
 		*out = (*in).DeepCopy()
 	}
 	if in.ProvenBackupAt != nil {
@@ -1057,6 +1057,11 @@ func (in *ReplicationStatus) DeepCopyInto(out *ReplicationStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.Verification != nil {
+		in, out := &in.Verification, &out.Verification
+		*out = new(SeriesVerification)
+		(*in).DeepCopyInto(*out)
+	}
 	if in.Conditions != nil {
 		in, out := &in.Conditions, &out.Conditions
 		*out = make([]v1.Condition, len(*in))
@@ -1095,6 +1100,10 @@ func (in *ReplicationTakeover) DeepCopy() *ReplicationTakeover {
 func (in *SeriesVerification) DeepCopyInto(out *SeriesVerification) {
 	*out = *in
 	in.RoundStartedAt.DeepCopyInto(&out.RoundStartedAt)
+	if in.ReadAt != nil {
+		in, out := &in.ReadAt, &out.ReadAt
+		*out = (*in).DeepCopy()
+	}
 	if in.CoveredAt != nil {
 		in, out := &in.CoveredAt, &out.CoveredAt
 		*out = (*in).DeepCopy()

@@ -309,12 +309,19 @@ spec:
                       while verification is off.
                     format: date-time
                     type: string
+                  mover:
+                    description: UID of the last mover pod whose report is recorded.
+                    type: string
                   permille:
                     description: How much of the present round is done, in thousandths.
                     format: int32
                     type: integer
                   problem:
                     description: Why the last attempt has failed.
+                    type: string
+                  readAt:
+                    description: When the last share began that was read to its end.
+                    format: date-time
                     type: string
                   request:
                     description: Value of the store's annotation cask.storage/verify

@@ -231,7 +231,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               conditions:
-                description: 'Conditions of the Replication: Ready, and StoreReadable.'
+                description: 'Conditions of the Replication: Ready, StoreReadable
+                  and Intact.'
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -513,6 +514,55 @@ spec:
                   Value that the next request must name. It changes with each request and each phase, so
                   a request that is applied again has no effect.
                 type: string
+              verification:
+                description: How far the verification of the stored points is. The
+                  primary verifies them.
+                properties:
+                  coveredAt:
+                    description: When the last complete round began. It has read all
+                      parts that existed then.
+                    format: date-time
+                    type: string
+                  dueAt:
+                    description: When the present round should be complete. Absent
+                      while verification is off.
+                    format: date-time
+                    type: string
+                  mover:
+                    description: UID of the last mover pod whose report is recorded.
+                    type: string
+                  permille:
+                    description: How much of the present round is done, in thousandths.
+                    format: int32
+                    type: integer
+                  problem:
+                    description: Why the last attempt has failed.
+                    type: string
+                  readAt:
+                    description: When the last share began that was read to its end.
+                    format: date-time
+                    type: string
+                  request:
+                    description: Value of the store's annotation cask.storage/verify
+                      that was last carried out.
+                    type: string
+                  retryAt:
+                    description: When the next attempt starts after a failure.
+                    format: date-time
+                    type: string
+                  revision:
+                    description: Number of updates. Of the Backups of a series, the
+                      one with the highest has the present state.
+                    format: int64
+                    type: integer
+                  roundStartedAt:
+                    description: When the present round began.
+                    format: date-time
+                    type: string
+                required:
+                - revision
+                - roundStartedAt
+                type: object
             type: object
         required:
         - spec

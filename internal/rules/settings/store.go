@@ -34,7 +34,26 @@ func StoreOf(spec v1alpha1.BackupStoreSpec) (s Store, err error) {
 	if s.Bandwidth, err = parseStoreBandwidth(cmp.Or(strings.TrimSpace(spec.Bandwidth), "none")); err != nil {
 		return s, fmt.Errorf("spec.bandwidth: %w", err)
 	}
-	return s, nil
+	_, err = ParseVerifyEvery(spec.VerifyEvery)
+	return s, err
+}
+
+// DefaultVerifyEvery is also the default of the schema.
+const DefaultVerifyEvery = 30 * day
+
+// ParseVerifyEvery returns 0 for never, and the default together with an error.
+func ParseVerifyEvery(text string) (time.Duration, error) {
+	switch strings.ToLower(strings.TrimSpace(text)) {
+	case "":
+		return DefaultVerifyEvery, nil
+	case "never":
+		return 0, nil
+	}
+	every, err := ParseDays(text)
+	if err != nil || every < time.Minute {
+		return DefaultVerifyEvery, fmt.Errorf("spec.verifyEvery: %q is not a duration from 1m to %dd, such as 7d, or never", text, maxDays)
+	}
+	return every, nil
 }
 
 var leadingDays = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)(?:days?|d)(.*)$`)

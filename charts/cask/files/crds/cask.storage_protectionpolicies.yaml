@@ -403,9 +403,9 @@ spec:
                             a drill.
                           format: date-time
                           type: string
-                        verifiedBackupAt:
-                          description: When the newest backup was taken of which verification
-                            has read all parts.
+                        verifiedAt:
+                          description: When the last complete round of verification
+                            began. All that was stored before has been read since.
                           format: date-time
                           type: string
                         volume:

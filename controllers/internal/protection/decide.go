@@ -88,6 +88,7 @@ func decide(f state) plan {
 	default:
 		p.protectClaims()
 	}
+	p.delete = slices.DeleteFunc(p.delete, p.isDrilled)
 	p.changedConditions = p.findings.Apply(&p.status.Conditions, f.policy.Generation)
 	return p.plan
 }
@@ -130,6 +131,7 @@ func (p *pass) isSuperseded(x snapshot) bool {
 }
 
 func (p *pass) protectClaims() {
+	p.reportProof()
 	if p.policy.Spec.Together {
 		p.planSeries(p.claims, p.snapshots)
 	} else {
@@ -187,7 +189,7 @@ const clockMargin = time.Minute
 // unchangedUntil returns the time up to which a claim is known to have had the content of its last
 // good snapshot, or zero.
 func (p *pass) unchangedUntil(c claim) time.Time {
-	if x := p.lastGood(c.name); x != nil && x.at.Sub(c.unusedSince) >= clockMargin {
+	if x := p.lastGood(c.name); x != nil && x.at.Sub(c.unusedSince) >= clockMargin && !p.needsNewBackup(c) {
 		return c.unusedUntil
 	}
 	return time.Time{}

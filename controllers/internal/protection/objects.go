@@ -43,7 +43,7 @@ func newObject(p *v1alpha1.ProtectionPolicy, name string) *unstructured.Unstruct
 func buildRequest(p *v1alpha1.ProtectionPolicy, claims, volumes []string, now time.Time) *unstructured.Unstructured {
 	o, prefix := newObject(p, ""), p.Name+"-"+now.UTC().Format(nameTime)+"-"
 	if p.Spec.Together {
-		o.Object["spec"] = map[string]any{"volumeGroupSnapshotClassName": p.Spec.ClassName, "source": map[string]any{"selector": p.Spec.Selector}}
+		o.Object["spec"] = map[string]any{"volumeGroupSnapshotClassName": p.Spec.ClassName, "source": map[string]any{"selector": *SelectorOf(p)}}
 	} else {
 		o.Object["spec"] = map[string]any{"volumeSnapshotClassName": p.Spec.ClassName, "source": map[string]any{"persistentVolumeClaimName": claims[0]}}
 	}
@@ -95,7 +95,7 @@ func takenAt(p *v1alpha1.ProtectionPolicy, x snapshot) time.Time {
 }
 
 func (r *Reconciler) listClaims(ctx context.Context, p *v1alpha1.ProtectionPolicy, now time.Time) ([]claim, error) {
-	selector, err := metav1.LabelSelectorAsSelector(&p.Spec.Selector)
+	selector, err := metav1.LabelSelectorAsSelector(SelectorOf(p))
 	if err != nil {
 		return nil, fmt.Errorf("correct the selector: %w", err)
 	}

@@ -32,7 +32,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
 			return mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Backup{}, indexRequest, requestOf) // before the first pass
 		})).
-		For(&v1alpha1.ProtectionPolicy{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).Complete(r)
+		For(&v1alpha1.ProtectionPolicy{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, proofChanged))).Complete(r)
 }
 
 // Reconcile is one pass over one policy.

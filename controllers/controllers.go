@@ -22,11 +22,14 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/balance"
 	"github.com/cask-storage/cask/controllers/internal/binding"
 	"github.com/cask-storage/cask/controllers/internal/compact"
+	"github.com/cask-storage/cask/controllers/internal/drill"
 	"github.com/cask-storage/cask/controllers/internal/metrics"
+	"github.com/cask-storage/cask/controllers/internal/movers"
 	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/controllers/internal/replication"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
+	"github.com/cask-storage/cask/controllers/internal/verify"
 	"github.com/cask-storage/cask/controllers/nodefailure"
 	"github.com/cask-storage/cask/controllers/snapshot"
 	"github.com/cask-storage/cask/controllers/storagepool"
@@ -87,6 +90,8 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&protection.Reconciler{Client: c, API: api, Events: events},
 		backup.Setup{Client: c, API: api, Events: events, Settings: o.Settings},
 		&replication.Reconciler{Client: c, API: api, Events: events, Settings: o.Settings},
+		verify.Setup{Movers: movers.Client{Client: c, API: api, Settings: o.Settings}, Events: events},
+		&drill.Reconciler{Client: c, API: api, Events: events, Movers: movers.Client{Client: c, API: api, Settings: o.Settings}},
 		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
 		&binding.Reconciler{Client: c},

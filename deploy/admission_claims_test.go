@@ -19,7 +19,7 @@ var claimWrites = []write{
 	{"operator", "patch PersistentVolumeClaim/provisioned", `{metadata: {labels: {a: b}}}`, onlyRaise},
 	{"operator", "patch PersistentVolumeClaim/provisioned", newOwner, onlyRaise},
 	{"operator", "patch PersistentVolumeClaim/provisioned status", `{status: {capacity: {storage: 2Gi}}}`, noRight},
-	{"operator", "delete PersistentVolumeClaim/provisioned", "", noRight},
+	{"operator", "delete PersistentVolumeClaim/provisioned", "", "only the temporary claims of drills"},
 	{"plugin", "patch PersistentVolumeClaim/provisioned", `{` + largerRequest + `}`, noRight},
 	{"target of a", "update Volume/a status", `[{op: add, path: /status/conditions/-, value: {type: Growable, ` + newCondition + `}}]`, "the conditions of the operator"},
 }

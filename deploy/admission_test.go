@@ -62,7 +62,7 @@ type confinedCluster struct {
 // TestAdmission sends each write of admission_writes_test.go to a real API server, with a real token.
 func TestAdmission(t *testing.T) {
 	c := startConfinedCluster(t)
-	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, standbyWrites, claimWrites) {
+	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, standbyWrites, claimWrites, drillWrites) {
 		err := c.send(t, w)
 		switch {
 		case w.refusal == allowed && err != nil:
@@ -195,6 +195,7 @@ func (c *confinedCluster) awaitPolicies(t *testing.T) {
 		{"operator", "delete Node/ready", "", "cask-confine-operator"},
 		{"operator", "patch PersistentVolumeClaim/foreign", `{metadata: {labels: {a: b}}}`, "cask-confine-claims"},
 		{"operator", "patch Volume/standby", attachment, "cask-withhold-standbys"},
+		{"operator", "delete PersistentVolume/foreign", "", "cask-confine-drills"},
 		{"controller", "delete PersistentVolume/foreign", "", "cask-confine-csi-controller"},
 		{"operator", "update Secret/registry", `{stringData: {a: b}}`, "cask-confine-secrets"},
 	} {

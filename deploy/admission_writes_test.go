@@ -206,7 +206,7 @@ var operatorWrites = []write{
 	{"operator", "patch Pod/database status", `{status: {podIP: 10.0.0.9}}`, "only mark a pod as Failed"},
 	{"operator", "patch Pod/database status", `{metadata: {labels: {a: b}}, status: {phase: Failed}}`, "only mark a pod as Failed"},
 	{"operator", "update Pod/database", `{metadata: {labels: {a: b}}}`, noRight},
-	{"operator", "delete PersistentVolume/ours", "", noRight},
+	{"operator", "delete PersistentVolume/ours", "", onlyAliases},
 	{"operator", "create", `{` + newSnapshot + `}}`, "snapshots of ProtectionPolicies"},
 	{"operator", "delete VolumeSnapshot/manual", "", "snapshots of ProtectionPolicies"},
 	{"operator", "delete VolumeGroupSnapshot/manual", "", "snapshots of ProtectionPolicies"},

@@ -318,12 +318,19 @@ spec:
                       while verification is off.
                     format: date-time
                     type: string
+                  mover:
+                    description: UID of the last mover pod whose report is recorded.
+                    type: string
                   permille:
                     description: How much of the present round is done, in thousandths.
                     format: int32
                     type: integer
                   problem:
                     description: Why the last attempt has failed.
+                    type: string
+                  readAt:
+                    description: When the last share began that was read to its end.
+                    format: date-time
                     type: string
                   request:
                     description: Value of the store's annotation cask.storage/verify
@@ -1010,9 +1017,9 @@ spec:
                             a drill.
                           format: date-time
                           type: string
-                        verifiedBackupAt:
-                          description: When the newest backup was taken of which verification
-                            has read all parts.
+                        verifiedAt:
+                          description: When the last complete round of verification
+                            began. All that was stored before has been read since.
                           format: date-time
                           type: string
                         volume:
@@ -1384,7 +1391,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               conditions:
-                description: 'Conditions of the Replication: Ready, and StoreReadable.'
+                description: 'Conditions of the Replication: Ready, StoreReadable
+                  and Intact.'
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1666,6 +1674,55 @@ spec:
                   Value that the next request must name. It changes with each request and each phase, so
                   a request that is applied again has no effect.
                 type: string
+              verification:
+                description: How far the verification of the stored points is. The
+                  primary verifies them.
+                properties:
+                  coveredAt:
+                    description: When the last complete round began. It has read all
+                      parts that existed then.
+                    format: date-time
+                    type: string
+                  dueAt:
+                    description: When the present round should be complete. Absent
+                      while verification is off.
+                    format: date-time
+                    type: string
+                  mover:
+                    description: UID of the last mover pod whose report is recorded.
+                    type: string
+                  permille:
+                    description: How much of the present round is done, in thousandths.
+                    format: int32
+                    type: integer
+                  problem:
+                    description: Why the last attempt has failed.
+                    type: string
+                  readAt:
+                    description: When the last share began that was read to its end.
+                    format: date-time
+                    type: string
+                  request:
+                    description: Value of the store's annotation cask.storage/verify
+                      that was last carried out.
+                    type: string
+                  retryAt:
+                    description: When the next attempt starts after a failure.
+                    format: date-time
+                    type: string
+                  revision:
+                    description: Number of updates. Of the Backups of a series, the
+                      one with the highest has the present state.
+                    format: int64
+                    type: integer
+                  roundStartedAt:
+                    description: When the present round began.
+                    format: date-time
+                    type: string
+                required:
+                - revision
+                - roundStartedAt
+                type: object
             type: object
         required:
         - spec
@@ -3955,6 +4012,8 @@ rules:
   - ""
   resources:
   - nodes
+  - persistentvolumeclaims
+  - persistentvolumes
   verbs:
   - create
   - delete
@@ -3969,24 +4028,6 @@ rules:
   - pods/status
   verbs:
   - patch
-- apiGroups:
-  - ""
-  resources:
-  - persistentvolumeclaims
-  verbs:
-  - create
-  - get
-  - list
-  - patch
-  - watch
-- apiGroups:
-  - ""
-  resources:
-  - persistentvolumes
-  verbs:
-  - get
-  - list
-  - watch
 - apiGroups:
   - ""
   resources:
@@ -4017,6 +4058,20 @@ rules:
   resources:
   - customresourcedefinitions
   verbs:
+  - get
+- apiGroups:
+  - batch
+  resources:
+  - cronjobs
+  verbs:
+  - get
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - create
+  - delete
   - get
 - apiGroups:
   - cask.storage
@@ -4101,6 +4156,12 @@ rules:
   - servicecidrs
   verbs:
   - list
+- apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshotcontents
+  verbs:
+  - get
 - apiGroups:
   - snapshot.storage.k8s.io
   resources:
@@ -5085,10 +5146,12 @@ spec:
       resources:
       - persistentvolumeclaims
   validations:
-  - expression: request.operation != 'CREATE' || 'cask.storage/standby-of' in variables.annotations
+  - expression: request.operation != 'CREATE' || string(variables.claim.metadata.?labels[?'cask.storage/drill'].orValue(''))
+      in ['claim', 'alias'] || 'cask.storage/standby-of' in variables.annotations
       && !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in
       variables.claim.spec)
-    message: the operator may create only the empty claims of a standby
+    message: the operator may create only the empty claims of a standby, and those
+      of drills
     reason: Forbidden
   - expression: '!variables.expands || variables.old.metadata.?annotations[?''volume.kubernetes.io/storage-provisioner''].orValue('''')
       == ''csi.cask.storage'' || variables.old.metadata.?annotations[?''cask.storage/grow-to''].hasValue()'
@@ -5145,6 +5208,98 @@ spec:
     name: selectsNode
   - expression: request.operation == 'UPDATE' && !variables.selectsNode
     name: expands
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-drills
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-operator']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - DELETE
+      resources:
+      - persistentvolumeclaims
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - persistentvolumes
+    - apiGroups:
+      - batch
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - DELETE
+      resources:
+      - jobs
+  validations:
+  - expression: variables.resource != 'jobs' || variables.role == 'job' && variables.hasOwnName
+    message: the operator may create and delete only the Jobs of drills
+    reason: Forbidden
+  - expression: variables.resource != 'persistentvolumeclaims' || variables.role ==
+      '' && request.operation == 'CREATE' || variables.role == 'claim' && request.name.contains('-drill-')
+      && (request.operation == 'DELETE' || !has(variables.subject.spec.volumeName)
+      && variables.subject.spec.?dataSource.?kind.orValue('') == 'VolumeSnapshot')
+      || variables.role == 'alias' && variables.hasOwnName && request.namespace ==
+      'cask-system' && variables.subject.spec.?volumeName.orValue('') == request.name
+    message: the operator may delete only the temporary claims of drills, and create
+      those only as a restore or an alias
+    reason: Forbidden
+  - expression: variables.resource != 'persistentvolumes' || request.operation ==
+      'UPDATE' || variables.role == 'alias' && variables.hasOwnName && variables.subject.spec.?csi.?driver.orValue('')
+      == 'csi.cask.storage' && (request.operation == 'DELETE' || variables.subject.spec.persistentVolumeReclaimPolicy
+      == 'Retain' && variables.subject.spec.?claimRef[?'namespace'].orValue('') ==
+      'cask-system')
+    message: the operator may create and delete only the PersistentVolumes with which
+      drills reach their volumes from Cask's namespace
+    reason: Forbidden
+  - expression: request.operation != 'UPDATE' || variables.subject.spec.?csi.?driver.orValue('')
+      == 'csi.cask.storage' && variables.subject.spec.?claimRef.?name.orValue('').contains('-drill-')
+      && variables.role == '' && (dyn(object).metadata.map(f, f) + dyn(oldObject).metadata.map(f,
+      f)).filter(f, !(f in ['managedFields', 'resourceVersion', 'generation'])).all(f,
+      dyn(object).metadata[?f].orValue(dyn('')) == dyn(oldObject).metadata[?f].orValue(dyn(''))
+      || [dyn(object).metadata[?f].orValue(dyn('')), dyn(oldObject).metadata[?f].orValue(dyn(''))].all(value,
+      value in variables.empty)) && (dyn(object).spec.map(f, f) + dyn(oldObject).spec.map(f,
+      f)).filter(f, !(f in ['persistentVolumeReclaimPolicy'])).all(f, dyn(object).spec[?f].orValue(dyn(''))
+      == dyn(oldObject).spec[?f].orValue(dyn('')) || [dyn(object).spec[?f].orValue(dyn('')),
+      dyn(oldObject).spec[?f].orValue(dyn(''))].all(value, value in variables.empty))
+    message: on a PersistentVolume the operator may change only the reclaim policy,
+      for the temporary claim of a drill
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: 'dyn(request.operation == ''CREATE'' ? object : oldObject)'
+    name: subject
+  - expression: string(variables.subject.metadata.?labels[?'cask.storage/drill'].orValue(''))
+    name: role
+  - expression: request.name.startsWith('cask-drill-')
+    name: hasOwnName
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -5363,6 +5518,18 @@ metadata:
   name: cask-confine-claims
 spec:
   policyName: cask-confine-claims
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-drills
+spec:
+  policyName: cask-confine-drills
   validationActions:
   - Deny
 ---

@@ -129,3 +129,8 @@ status:
 {apiVersion: cask.storage/v1alpha1, kind: Volume, metadata: {name: standby, labels: {cask.storage/standby: Standby}}, spec: {size: 1Gi}}
 ---
 {apiVersion: cask.storage/v1alpha1, kind: Volume, metadata: {name: attached}, spec: {size: 1Gi, attachment: {node: ready, id: a}}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: restored}, spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi},
+  csi: {driver: csi.cask.storage, volumeHandle: b}, claimRef: {namespace: default, name: data-drill-p}}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: migrate, namespace: default}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}}

@@ -280,11 +280,12 @@ spec:
     - name: expands
       expression: request.operation == 'UPDATE' && !variables.selectsNode
   validations:
+    {{- /* cask-confine-drills checks the claims of drills. */}}
     - expression: >-
-        request.operation != 'CREATE' ||
+        request.operation != 'CREATE' || string(variables.claim.metadata.?labels[?'cask.storage/drill'].orValue('')) in ['claim', 'alias'] ||
         'cask.storage/standby-of' in variables.annotations &&
         !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in variables.claim.spec)
-      message: the operator may create only the empty claims of a standby
+      message: the operator may create only the empty claims of a standby, and those of drills
       reason: Forbidden
     {{- /* CEL does not see the driver of a claim. One that was bound by hand has no provisioner. */}}
     - expression: >-
@@ -301,6 +302,55 @@ spec:
         {{ include "cask.cel.changesOnly" (list "variables.claim.spec.resources.requests" "variables.old.spec.resources.requests" "['storage']") }} &&
         !quantity(string(variables.claim.spec.resources.requests.storage)).isLessThan(quantity(string(variables.old.spec.resources.requests.storage)))
       message: on a claim the operator may only raise spec.resources.requests.storage
+      reason: Forbidden
+---
+{{- /* The operator creates and removes the temporary objects of drills (controllers/internal/drill). */}}
+{{ include "cask.policy" (list . "cask-confine-drills") }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {operations: [CREATE, DELETE], apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims]}
+      - {operations: [CREATE, UPDATE, DELETE], apiGroups: [""], apiVersions: [v1], resources: [persistentvolumes]}
+      - {operations: [CREATE, DELETE], apiGroups: [batch], apiVersions: [v1], resources: [jobs]}
+  matchConditions:
+    - name: account
+      expression: {{ include "cask.cel.from" (list . "cask-operator") }}
+  variables:
+    {{- include "cask.policyVariables" . | nindent 4 }}
+    - name: subject
+      expression: "dyn(request.operation == 'CREATE' ? object : oldObject)"
+    - name: role
+      expression: string(variables.subject.metadata.?labels[?'cask.storage/drill'].orValue(''))
+    - name: hasOwnName
+      expression: request.name.startsWith('cask-drill-')
+  validations:
+    - expression: variables.resource != 'jobs' || variables.role == 'job' && variables.hasOwnName
+      message: the operator may create and delete only the Jobs of drills
+      reason: Forbidden
+    {{- /* cask-confine-claims decides about the creation of claims without the label. */}}
+    - expression: >-
+        variables.resource != 'persistentvolumeclaims' || variables.role == '' && request.operation == 'CREATE' ||
+        variables.role == 'claim' && request.name.contains('-drill-') &&
+        (request.operation == 'DELETE' || !has(variables.subject.spec.volumeName) && variables.subject.spec.?dataSource.?kind.orValue('') == 'VolumeSnapshot') ||
+        variables.role == 'alias' && variables.hasOwnName && request.namespace == '{{ .Release.Namespace }}' &&
+        variables.subject.spec.?volumeName.orValue('') == request.name
+      message: the operator may delete only the temporary claims of drills, and create those only as a restore or an alias
+      reason: Forbidden
+    - expression: >-
+        variables.resource != 'persistentvolumes' || request.operation == 'UPDATE' ||
+        variables.role == 'alias' && variables.hasOwnName && variables.subject.spec.?csi.?driver.orValue('') == 'csi.cask.storage' &&
+        (request.operation == 'DELETE' || variables.subject.spec.persistentVolumeReclaimPolicy == 'Retain' &&
+        variables.subject.spec.?claimRef[?'namespace'].orValue('') == '{{ .Release.Namespace }}')
+      message: the operator may create and delete only the PersistentVolumes with which drills reach their volumes from Cask's namespace
+      reason: Forbidden
+    - expression: >-
+        request.operation != 'UPDATE' ||
+        variables.subject.spec.?csi.?driver.orValue('') == 'csi.cask.storage' && variables.subject.spec.?claimRef.?name.orValue('').contains('-drill-') &&
+        variables.role == '' &&
+        {{ include "cask.cel.changesOnly" (list "dyn(object).metadata" "dyn(oldObject).metadata" "['managedFields', 'resourceVersion', 'generation']") }} &&
+        {{ include "cask.cel.changesOnly" (list "dyn(object).spec" "dyn(oldObject).spec" "['persistentVolumeReclaimPolicy']") }}
+      message: on a PersistentVolume the operator may change only the reclaim policy, for the temporary claim of a drill
       reason: Forbidden
 ---
 {{ include "cask.policy" (list . "cask-confine-csi-controller") }}

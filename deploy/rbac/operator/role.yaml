@@ -15,6 +15,8 @@ rules:
   - ""
   resources:
   - nodes
+  - persistentvolumeclaims
+  - persistentvolumes
   verbs:
   - create
   - delete
@@ -29,24 +31,6 @@ rules:
   - pods/status
   verbs:
   - patch
-- apiGroups:
-  - ""
-  resources:
-  - persistentvolumeclaims
-  verbs:
-  - create
-  - get
-  - list
-  - patch
-  - watch
-- apiGroups:
-  - ""
-  resources:
-  - persistentvolumes
-  verbs:
-  - get
-  - list
-  - watch
 - apiGroups:
   - ""
   resources:
@@ -77,6 +61,20 @@ rules:
   resources:
   - customresourcedefinitions
   verbs:
+  - get
+- apiGroups:
+  - batch
+  resources:
+  - cronjobs
+  verbs:
+  - get
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - create
+  - delete
   - get
 - apiGroups:
   - cask.storage
@@ -161,6 +159,12 @@ rules:
   - servicecidrs
   verbs:
   - list
+- apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshotcontents
+  verbs:
+  - get
 - apiGroups:
   - snapshot.storage.k8s.io
   resources:

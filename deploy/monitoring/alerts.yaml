@@ -301,6 +301,133 @@ groups:
       summary: 'Claim {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} gets no snapshots from policy {{ $labels.policy }}.'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskprotectionlate
 
+  # The first part needs no word from the reconciler of policies, so it also fires if that is stuck.
+  - alert: CaskScheduleStopped
+    expr: |
+      max by (policy, claim_namespace) (time() - cask_protection_next_seconds) > 600
+      or
+      max by (policy, claim_namespace) (cask_protection_problem{condition="Protected", reason=~"NoClaims|CannotList|InvalidSchedule"})
+    for: 30m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Policy {{ $labels.claim_namespace }}/{{ $labels.policy }} takes no snapshots or backups.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskschedulestopped
+
+  - alert: CaskBackupStoreNotReady
+    expr: max by (store) (cask_backup_store_ready) == 0
+    for: 15m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'BackupStore {{ $labels.store }} cannot be used.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupstorenotready
+
+  - alert: CaskBackupMaintenanceFailing
+    expr: max by (store, volume) (cask_backup_maintenance_failing) == 1
+    for: 6h
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Backups of volume {{ $labels.volume }} in store {{ $labels.store }} do not expire, and their locks are not renewed.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupmaintenancefailing
+
+  - alert: CaskBackupDamaged
+    expr: max by (store, persistentvolumeclaim, claim_namespace) (cask_backup_newest_damaged) == 1
+    keep_firing_for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The newest backup of {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} in store {{ $labels.store }} is damaged.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupdamaged
+
+  - alert: CaskBackupDamaged
+    expr: |
+      (
+        max by (store, persistentvolumeclaim, claim_namespace) (cask_backup_damaged)
+        and max by (store, persistentvolumeclaim, claim_namespace) (cask_backup_newest_damaged) == 0
+      )
+      > 0
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Damaged older backups of {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} in store {{ $labels.store }}: {{ $value }}.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupdamaged
+
+  - alert: CaskBackupNotVerified
+    expr: max by (store, persistentvolumeclaim, claim_namespace) (time() - cask_backup_verification_due_seconds) > 86400
+    for: 1h
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Verification of the backups of {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} in store {{ $labels.store }} is late.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupnotverified
+
+  - alert: CaskDrillFailed
+    expr: max by (policy, persistentvolumeclaim, claim_namespace) (cask_drill_failed) == 1
+    keep_firing_for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'A backup of {{ $labels.claim_namespace }}/{{ $labels.persistentvolumeclaim }} has failed a drill of policy {{ $labels.policy }}.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdrillfailed
+
+  # A drill that cannot run is tried again each hour.
+  - alert: CaskBackupNotProven
+    expr: |
+      (
+        max by (policy, claim_namespace) (time() - cask_drill_overdue_seconds) > 0
+        or
+        max by (policy, claim_namespace) (cask_protection_problem{condition="Proven"})
+      )
+      unless max by (policy, claim_namespace) (cask_drill_failed) == 1
+    for: 3h
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The drills of policy {{ $labels.claim_namespace }}/{{ $labels.policy }} do not run.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupnotproven
+
+  - alert: CaskReplicationLag
+    expr: |
+      (
+        max by (replication, claim_namespace) (cask_replication_lag_seconds)
+        > 5 * max by (replication, claim_namespace) (cask_replication_interval_seconds)
+        unless max by (replication, claim_namespace) (cask_replication_phase{phase="Superseded"}) == 1
+      )
+      > 300
+    for: 5m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Replication {{ $labels.claim_namespace }}/{{ $labels.replication }} is {{ $value | humanizeDuration }} behind.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationlag
+
+  - alert: CaskReplicationNotReady
+    expr: |
+      max by (replication, claim_namespace) (cask_replication_ready) == 0
+      unless max by (replication, claim_namespace) (cask_replication_phase{phase="Superseded"}) == 1
+    for: 10m
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Replication {{ $labels.claim_namespace }}/{{ $labels.replication }} does not publish or apply points.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationnotready
+
+  - alert: CaskReplicationSuperseded
+    expr: max by (replication, claim_namespace) (cask_replication_phase{phase="Superseded"}) == 1
+    keep_firing_for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Another site has taken over from Replication {{ $labels.claim_namespace }}/{{ $labels.replication }}.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationsuperseded
+
+  - alert: CaskReplicationDamaged
+    expr: max by (replication, claim_namespace) (cask_replication_damaged) == 1
+    keep_firing_for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Stored points of Replication {{ $labels.claim_namespace }}/{{ $labels.replication }} are damaged.'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationdamaged
+
   - alert: CaskVersionSkew
     expr: count(count by (version) (cask_pods{version!=""})) > 1
     for: 24h

@@ -368,3 +368,168 @@ tests:
       exp_annotations:
         summary: Claim shop/data gets no snapshots from policy hourly.
         runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskprotectionlate
+
+- name: schedules that stop in silence
+  interval: 1m
+  input_series:
+  - {series: 'cask_protection_next_seconds{policy="stuck", persistentvolumeclaim="data", claim_namespace="shop"}', values: '600x60'}
+  - {series: 'cask_protection_late{policy="stuck", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x60'}
+  - {series: 'cask_protection_next_seconds{policy="works", persistentvolumeclaim="data", claim_namespace="shop"}', values: '60+60x60'}
+  - {series: 'cask_protection_problem{policy="empty", claim_namespace="shop", condition="Protected", reason="NoClaims"}', values: '1x60'}
+  - {series: 'cask_protection_problem{policy="paused", claim_namespace="shop", condition="Protected", reason="Paused"}', values: '1x60'}
+  alert_rule_test:
+  - {eval_time: 29m, alertname: CaskScheduleStopped, exp_alerts: []}
+  - eval_time: 55m
+    alertname: CaskScheduleStopped
+    exp_alerts:
+    - exp_labels: {severity: warning, policy: stuck, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Policy shop/stuck takes no snapshots or backups.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskschedulestopped
+    - exp_labels: {severity: warning, policy: empty, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Policy shop/empty takes no snapshots or backups.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskschedulestopped
+
+- name: stores, and damage that the next backup heals
+  interval: 1m
+  input_series:
+  - {series: 'cask_backup_store_ready{store="s3"}', values: '1x4 0x30'}
+  - {series: 'cask_backup_store_ready{store="other"}', values: '0x4 1x30'}
+  - {series: 'cask_backup_damaged{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x4 3x30'}
+  - {series: 'cask_backup_newest_damaged{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x4 1x9 0x20'}
+  alert_rule_test:
+  - {eval_time: 19m, alertname: CaskBackupStoreNotReady, exp_alerts: []}
+  - eval_time: 20m
+    alertname: CaskBackupStoreNotReady
+    exp_alerts:
+    - exp_labels: {severity: warning, store: s3}
+      exp_annotations:
+        summary: 'BackupStore s3 cannot be used.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupstorenotready
+  - {eval_time: 4m, alertname: CaskBackupDamaged, exp_alerts: []}
+  - eval_time: 5m
+    alertname: CaskBackupDamaged
+    exp_alerts:
+    - exp_labels: {severity: critical, store: s3, persistentvolumeclaim: data, claim_namespace: shop}
+      exp_annotations:
+        summary: 'The newest backup of shop/data in store s3 is damaged.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupdamaged
+  - eval_time: 20m
+    alertname: CaskBackupDamaged
+    exp_alerts:
+    - exp_labels: {severity: warning, store: s3, persistentvolumeclaim: data, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Damaged older backups of shop/data in store s3: 3.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupdamaged
+
+- name: verification that is late
+  interval: 5m
+  input_series:
+  - {series: 'cask_backup_verification_due_seconds{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '3600x330'}
+  - {series: 'cask_backup_verification_due_seconds{store="s3", persistentvolumeclaim="logs", claim_namespace="shop"}', values: '3600x290 2592000x40'}
+  alert_rule_test:
+  - {eval_time: 25h, alertname: CaskBackupNotVerified, exp_alerts: []}
+  - eval_time: 27h
+    alertname: CaskBackupNotVerified
+    exp_alerts:
+    - exp_labels: {severity: warning, store: s3, persistentvolumeclaim: data, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Verification of the backups of shop/data in store s3 is late.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupnotverified
+
+- name: drills
+  interval: 5m
+  input_series:
+  - {series: 'cask_drill_failed{policy="fails", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0 1x60'}
+  - {series: 'cask_protection_problem{policy="fails", claim_namespace="shop", condition="Proven", reason="DrillFailed"}', values: '_ 1x60'}
+  - {series: 'cask_drill_failed{policy="no-key", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x60'}
+  - {series: 'cask_protection_problem{policy="no-key", claim_namespace="shop", condition="Proven", reason="DrillNotRun"}', values: '1x60'}
+  - {series: 'cask_drill_overdue_seconds{policy="stuck", persistentvolumeclaim="data", claim_namespace="shop"}', values: '600x60'}
+  - {series: 'cask_drill_overdue_seconds{policy="works", persistentvolumeclaim="data", claim_namespace="shop"}', values: '86400x60'}
+  - {series: 'cask_protection_problem{policy="works", claim_namespace="shop", condition="Proven", reason="DrillNotRun"}', values: '1x12 stale'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: CaskDrillFailed, exp_alerts: []}
+  - eval_time: 5m
+    alertname: CaskDrillFailed
+    exp_alerts:
+    - exp_labels: {severity: critical, policy: fails, persistentvolumeclaim: data, claim_namespace: shop}
+      exp_annotations:
+        summary: 'A backup of shop/data has failed a drill of policy fails.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdrillfailed
+  - {eval_time: 179m, alertname: CaskBackupNotProven, exp_alerts: []}
+  - eval_time: 4h
+    alertname: CaskBackupNotProven
+    exp_alerts:
+    - exp_labels: {severity: warning, policy: no-key, claim_namespace: shop}
+      exp_annotations:
+        summary: 'The drills of policy shop/no-key do not run.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupnotproven
+    - exp_labels: {severity: warning, policy: stuck, claim_namespace: shop}
+      exp_annotations:
+        summary: 'The drills of policy shop/stuck do not run.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupnotproven
+
+- name: replication
+  interval: 1m
+  input_series:
+  - {series: 'cask_replication_interval_seconds{replication="db", claim_namespace="shop"}', values: '10x30'}
+  - {series: 'cask_replication_lag_seconds{replication="db", claim_namespace="shop"}', values: '0+60x30'}
+  - {series: 'cask_replication_ready{replication="db", claim_namespace="shop"}', values: '0x30'}
+  - {series: 'cask_replication_phase{replication="db", claim_namespace="shop", phase="Superseded"}', values: '0x30'}
+  - {series: 'cask_replication_damaged{replication="db", claim_namespace="shop"}', values: '0x4 1x25'}
+  - {series: 'cask_replication_interval_seconds{replication="hourly", claim_namespace="shop"}', values: '3600x30'}
+  - {series: 'cask_replication_lag_seconds{replication="hourly", claim_namespace="shop"}', values: '0+60x30'}
+  - {series: 'cask_replication_ready{replication="hourly", claim_namespace="shop"}', values: '1x30'}
+  - {series: 'cask_replication_interval_seconds{replication="old", claim_namespace="shop"}', values: '10x30'}
+  - {series: 'cask_replication_lag_seconds{replication="old", claim_namespace="shop"}', values: '0+60x30'}
+  - {series: 'cask_replication_ready{replication="old", claim_namespace="shop"}', values: '1x4 0x25'}
+  - {series: 'cask_replication_phase{replication="old", claim_namespace="shop", phase="Superseded"}', values: '0x4 1x25'}
+  alert_rule_test:
+  - {eval_time: 10m, alertname: CaskReplicationLag, exp_alerts: []}
+  - eval_time: 20m
+    alertname: CaskReplicationLag
+    exp_alerts:
+    - exp_labels: {severity: warning, replication: db, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Replication shop/db is 20m 0s behind.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationlag
+  - {eval_time: 9m, alertname: CaskReplicationNotReady, exp_alerts: []}
+  - eval_time: 20m
+    alertname: CaskReplicationNotReady
+    exp_alerts:
+    - exp_labels: {severity: warning, replication: db, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Replication shop/db does not publish or apply points.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationnotready
+  - {eval_time: 4m, alertname: CaskReplicationSuperseded, exp_alerts: []}
+  - eval_time: 5m
+    alertname: CaskReplicationSuperseded
+    exp_alerts:
+    - exp_labels: {severity: critical, replication: old, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Another site has taken over from Replication shop/old.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationsuperseded
+  - {eval_time: 4m, alertname: CaskReplicationDamaged, exp_alerts: []}
+  - eval_time: 5m
+    alertname: CaskReplicationDamaged
+    exp_alerts:
+    - exp_labels: {severity: warning, replication: db, claim_namespace: shop}
+      exp_annotations:
+        summary: 'Stored points of Replication shop/db are damaged.'
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskreplicationdamaged
+
+- name: maintenance of backups
+  interval: 5m
+  input_series:
+  - {series: 'cask_backup_maintenance_failing{store="s3", volume="pvc-1"}', values: '1x80'}
+  - {series: 'cask_backup_maintenance_failing{store="s3", volume="pvc-2"}', values: '1x60 0x20'}
+  alert_rule_test:
+  - {eval_time: 359m, alertname: CaskBackupMaintenanceFailing, exp_alerts: []}
+  - eval_time: 6h
+    alertname: CaskBackupMaintenanceFailing
+    exp_alerts:
+    - exp_labels: {severity: warning, store: s3, volume: pvc-1}
+      exp_annotations:
+        summary: Backups of volume pvc-1 in store s3 do not expire, and their locks are not renewed.
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskbackupmaintenancefailing

@@ -31,6 +31,12 @@ var empty = map[string]string{
 	"Volumes with a problem": "no volume has one",
 	"Problems":               "the volume has none",
 	"Rebuilds":               "no replica is being rebuilt",
+
+	"Backups of claims":       "the volume has none",
+	"Policies with a problem": "there is no policy",
+	"Duration of drills":      "there is no policy",
+	"Lag of Replications":     "there is none",
+	"Phases of Replications":  "there is none",
 }
 
 // TestMonitoring: a Prometheus that is set up as docs/metrics.md says has what each panel

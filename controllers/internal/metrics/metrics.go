@@ -103,6 +103,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	w.pods(pods.Items)
 	c.collectBackups(ctx, w)
 	w.policies(policies.Items)
+	c.collectProof(ctx, w, policies.Items)
 	c.collectReplications(ctx, w)
 }
 

@@ -37,3 +37,14 @@
 - {series: 'container_memory_working_set_bytes{pod="pvc-1-ctrl-7f9b-x", container="target"}', values: '90000x200'}
 - {series: 'cask_replica_operation_duration_seconds_bucket{volume="pvc-1", replica="r0", op="write", le="0.01"}', values: '0+290x200'}
 - {series: 'cask_replica_operation_duration_seconds_bucket{volume="pvc-1", replica="r0", op="write", le="+Inf"}', values: '0+300x200'}
+# of backups and replication
+- {series: 'cask_backup_store_ready{store="s3"}', values: '1x200'}
+- {series: 'cask_backup_last_seconds{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '900x200'}
+- {series: 'cask_backup_verified_seconds{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '600x200'}
+- {series: 'cask_backup_damaged{store="s3", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x200'}
+- {series: 'cask_drill_proven_backup_seconds{policy="daily", persistentvolumeclaim="data", claim_namespace="shop"}', values: '300x200'}
+- {series: 'cask_drill_failed{policy="daily", persistentvolumeclaim="data", claim_namespace="shop"}', values: '0x200'}
+- {series: 'cask_drill_step_seconds{policy="daily", persistentvolumeclaim="data", claim_namespace="shop", step="Restore"}', values: '40x200'}
+- {series: 'cask_protection_problem{policy="hourly", claim_namespace="shop", condition="Protected", reason="Late"}', values: '1x200'}
+- {series: 'cask_replication_lag_seconds{replication="db", claim_namespace="shop"}', values: '20x200'}
+- {series: 'cask_replication_phase{replication="db", claim_namespace="shop", phase="Primary"}', values: '1x200'}

@@ -27,6 +27,8 @@ type Facts struct {
 	VolumeBackups []v1alpha1.Backup     // that this cluster has taken of Volume, newest first
 	Replication   *v1alpha1.Replication // that Claim belongs to; nil when there is none
 
+	Drills []v1alpha1.ProtectionPolicy // those that restore the backups of Claim in drills
+
 	PodWarnings map[string]corev1.Event // the newest about each of Pods that is pending, by its name
 
 	Paths       map[string]attachments.Attachment // by node; only those that their nodes have reported

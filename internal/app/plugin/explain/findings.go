@@ -26,7 +26,7 @@ func Findings(f *Facts) []Finding {
 	for _, rule := range []func(*Facts) []Finding{
 		claimFindings, binFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
 		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
-		uploadFindings,
+		uploadFindings, proofFindings,
 		rollbackFindings, sourceFindings,
 		replicationFindings,
 		growthFindings, recoveryFindings,

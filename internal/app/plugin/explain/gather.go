@@ -42,7 +42,7 @@ func Gather(ctx context.Context, c client.Reader, n Name) (*Facts, error) {
 	}
 	g.facts.System = findSystemNamespace(ctx, c, n.System)
 	g.gatherReplication(ctx)
-	return g.facts, errors.Join(g.consumers(ctx), g.pods(ctx), g.gatherPodWarnings(ctx), g.gatherVolumeBackups(ctx),
+	return g.facts, errors.Join(g.consumers(ctx), g.pods(ctx), g.gatherPodWarnings(ctx), g.gatherVolumeBackups(ctx), g.gatherDrills(ctx),
 		g.surroundings(ctx), g.events(ctx), g.gatherPaths(ctx), g.gatherRetiredPods(ctx))
 }
 

@@ -56,6 +56,7 @@ func Write(w io.Writer, f *Facts) error {
 		p.locality(f)
 		p.paths(f)
 		p.volumeBackups(f)
+		p.proof(f)
 		p.source(f.Volume)
 		p.growth(f)
 		p.replication(f)

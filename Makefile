@@ -163,7 +163,7 @@ bench-idle: ## CPU time and memory of an attached volume without requests (BENCH
 	@hack/bench.sh idle
 
 .PHONY: bench-backup
-bench-backup: ## bytes moved, speed and memory of backups and restores, beside restic, at one size and ten times that (BENCH_MIB=1024)
+bench-backup: ## bytes moved, speed and memory of backups and restores, compared with restic, at one size and ten times that (BENCH_MIB=1024)
 	@. hack/lib.sh && require_programs restic taskset && like_programs && go test -count 1 -timeout 0 -v -run TestCosts ./test/backup -mib $(or $(BENCH_MIB),1024)
 
 .PHONY: vm-nvme

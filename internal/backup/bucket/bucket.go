@@ -39,7 +39,7 @@ type PutOptions struct {
 	//
 	// Without IfAbsent, the key must be new or have the same bytes. Otherwise readers may get either content.
 	IfAbsent bool
-	// RetainUntil, unless it is zero, locks the object in compliance mode: nobody can delete it before that time.
+	// RetainUntil, unless it is zero, locks the object in compliance mode: no one can delete it before that time.
 	RetainUntil time.Time
 }
 

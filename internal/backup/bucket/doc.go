@@ -12,7 +12,7 @@
 //
 // # Object lock
 //
-// S3 locks versions, not keys. Whoever has the credentials can hide a locked version behind a delete marker or a newer
+// S3 locks versions, not keys. Anyone with the credentials can hide a locked version behind a delete marker or a newer
 // version, and If-None-Match then passes. So in a bucket with object lock, the object of a key is its oldest version,
 // and delete markers mean nothing. Hidden objects need no repair: reads and lists still find them. Delete removes all
 // versions of a key, which frees their space, and never leaves a marker.

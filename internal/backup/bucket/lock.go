@@ -146,7 +146,7 @@ func (s *S3) retain(ctx context.Context, key string, until time.Time) error {
 	}
 	return s.withVersion(ctx, key, func(version string) error {
 		err := s.extendLock(ctx, key, version, until)
-		if errors.Is(err, ErrDenied) || isRefusedRequest(err) { // somebody may just have set a later time
+		if errors.Is(err, ErrDenied) || isRefusedRequest(err) { // another client may just have set a later time
 			err = s.extendLock(ctx, key, version, until)
 		}
 		return err

@@ -122,7 +122,7 @@ func (s *S3) checkOldest(ctx context.Context, key, written string, data []byte, 
 	if err != nil && !errors.Is(err, ErrExists) {
 		return err
 	}
-	// Nobody reads the new version. If it is locked, Delete removes it later.
+	// The new version is never read. If it is locked, Delete removes it later.
 	_ = s.removeVersion(ctx, key, written)
 	switch {
 	case err == nil || !options.IfAbsent:

@@ -22,7 +22,7 @@ import (
 const (
 	firstAnswer = 15 * time.Second // requests wait for so long for the first attempt to open the backup
 	openAgain   = 3 * time.Second
-	sameCause   = 5 * time.Minute // a failure after a longer time without any is described anew
+	sameCause   = 5 * time.Minute // a failure after a longer time without any is described again
 )
 
 var errSize = errors.New("the backup has another size")
@@ -79,7 +79,7 @@ func (b *backup) keepOpen(ctx context.Context) {
 	}
 }
 
-// open reads the Secrets anew.
+// open reads the Secrets each time.
 func (b *backup) open(ctx context.Context) (*series.Reader, error) {
 	if err := b.env.RequirePrivateKey(); err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ func (v *testVolume) checkAll() {
 	for _, view := range v.listViews() {
 		v.checkHost(view.Seq, view.image, block.Extent{Len: view.image.size()})
 	}
+	v.checkPoints()
 	left := damage{}
 	for _, p := range v.members {
 		for _, view := range v.listViews() {

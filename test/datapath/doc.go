@@ -15,7 +15,9 @@
 //
 //   - what the host reads from the volume and from each snapshot;
 //   - what the store of each replica has, in the volume and in each snapshot;
-//   - the lists of changed blocks of the target and of each replica, also since deleted snapshots.
+//   - the lists of changed blocks of the target and of each replica, also since deleted snapshots;
+//   - what is restored from each backup. Snapshots are backed up incrementally to a bucket in memory,
+//     also during outages, and random backups expire.
 //
 // Then zdb looks for leaks in the pool of one replica, and in all pools after the last round.
 //

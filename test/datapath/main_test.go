@@ -96,7 +96,7 @@ func listLeftOut() []string {
 func isLeftOut(name string) bool { return slices.Contains(listLeftOut(), name) }
 
 func checkWithoutFlag(t *testing.T) {
-	known := []string{"lists", "zdb", "head"}
+	known := []string{"lists", "zdb", "head", "series"}
 	for _, s := range slices.Concat(volumeSteps(), cloneSteps()) {
 		if !slices.Contains(known, s.name) {
 			known = append(known, s.name)

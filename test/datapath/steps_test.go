@@ -45,7 +45,7 @@ func commonSteps() []step {
 
 func volumeSteps() []step {
 	return append(commonSteps(),
-		step{"snapshot", 7, (*testVolume).takeSnapshot, []string{"io"}},
+		step{"snapshot", 7, func(v *testVolume) { v.takeSnapshot(); v.writePoint() }, []string{"io"}},
 		step{"delete", 2, (*testVolume).deleteSnapshot, nil},
 		step{"backup", 4, (*testVolume).backUp, nil},
 		step{"rollback", 3, (*testVolume).rollBack, nil},
@@ -172,6 +172,7 @@ func (v *testVolume) deleteSnapshot() {
 // since.
 func (v *testVolume) backUp() {
 	v.takeSnapshot()
+	v.writePoint()
 	if v.chance(50) {
 		v.change(v.chooseCleanup())
 	}

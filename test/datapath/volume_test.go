@@ -57,6 +57,7 @@ type testVolume struct {
 	limiter *limit.Limiter // nil: the device has none
 	load    workload
 	source  *cloneSource // nil: it is no clone
+	backups *backups     // nil: it has none yet
 
 	damage    damage
 	corrupted history.Seq // the snapshot that was chosen last for damage

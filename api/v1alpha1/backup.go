@@ -154,10 +154,10 @@ type BackupStatus struct {
 // the maintenance of the series fail.
 const ConditionMaintained = "Maintained"
 
-// Reasons of a Backup's condition Ready. While an upload is retried, the reason names its failure.
+// Reasons of a Backup's condition Ready, and ReasonQueued while it waits for another mover to end.
+// While an upload is retried, the reason names its failure.
 const (
 	ReasonStored    = "Stored"    // True: the bucket has the backup
-	ReasonQueued    = "Queued"    // it waits for another mover to end
 	ReasonUploading = "Uploading" // a mover runs
 	ReasonAbandoned = "Abandoned" // final: the bucket lacks the backup, and there is no snapshot to upload
 	ReasonDeleted   = "Deleted"   // final: the bucket has recorded the deletion

@@ -194,7 +194,7 @@ func (c *confinedCluster) awaitPolicies(t *testing.T) {
 		{"ioc", "patch Event/report-of-lost", `{count: 2}`, "cask-confine-reports"},
 		{"operator", "delete Node/ready", "", "cask-confine-operator"},
 		{"operator", "patch PersistentVolumeClaim/foreign", `{metadata: {labels: {a: b}}}`, "cask-confine-claims"},
-		{"operator", "patch Volume/standby", attachment, "cask-withhold-standbys"},
+		{"operator", "patch Volume/standby", attachment, "cask-confine-standbys"},
 		{"operator", "delete PersistentVolume/foreign", "", "cask-confine-drills"},
 		{"controller", "delete PersistentVolume/foreign", "", "cask-confine-csi-controller"},
 		{"operator", "update Secret/registry", `{stringData: {a: b}}`, "cask-confine-secrets"},

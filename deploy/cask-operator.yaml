@@ -5430,11 +5430,10 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  annotations: {}
   labels:
     app.kubernetes.io/component: cask-confine
     app.kubernetes.io/name: cask
-  name: cask-withhold-standbys
+  name: cask-confine-standbys
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -5560,13 +5559,12 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  annotations: {}
   labels:
     app.kubernetes.io/component: cask-confine
     app.kubernetes.io/name: cask
-  name: cask-withhold-standbys
+  name: cask-confine-standbys
 spec:
-  policyName: cask-withhold-standbys
+  policyName: cask-confine-standbys
   validationActions:
   - Deny
 ---

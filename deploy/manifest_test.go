@@ -34,7 +34,7 @@ func TestChartInstallsTheSame(t *testing.T) {
 			want[csiController] = got[csiController] // it now serves groups: see TestSnapshotValues
 		}
 		for name, o := range got {
-			if strings.HasPrefix(name, "CustomResourceDefinition/") || strings.HasSuffix(name, "/cask-withhold-standbys") {
+			if strings.HasPrefix(name, "CustomResourceDefinition/") || strings.HasSuffix(name, "/cask-confine-standbys") {
 				annotations := o.GetAnnotations()
 				if annotations["helm.sh/resource-policy"] != "keep" {
 					t.Errorf("helm uninstall would delete %s, and all its objects", name)

@@ -124,6 +124,9 @@ func groupByTemplate(out string) (map[string][]client.Object, error) {
 		for _, o := range objects {
 			annotations := o.GetAnnotations()
 			delete(annotations, "helm.sh/resource-policy")
+			if len(annotations) == 0 {
+				annotations = nil // or an empty map is written
+			}
 			o.SetAnnotations(annotations)
 		}
 		groups[source[1]] = append(groups[source[1]], objects...)

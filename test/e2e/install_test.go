@@ -59,7 +59,7 @@ func TestHelm(t *testing.T) {
 	removeData(t, ns)
 	release(t, "uninstall", "cask", "--wait")
 	kubectl(t, "delete", "-f", "../../deploy/crd", "--timeout=100s")
-	kubectl(t, "delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "cask-withhold-standbys", "--ignore-not-found")
+	kubectl(t, "delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "cask-confine-standbys", "--ignore-not-found")
 	kubectl(t, "delete", "storageclass", "cask")
 	kubectl(t, "delete", "namespace", elsewhere, "--timeout=100s")
 	nothingLeft(t)

@@ -414,7 +414,7 @@ this policy outlasts a step back: kubectl apply removes nothing, and Helm keeps 
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: cask-withhold-standbys
+  name: cask-confine-standbys
   labels:
     {{- include "cask.labels" (list . "cask-confine") | nindent 4 }}
   {{- if $keep }}
@@ -422,13 +422,13 @@ metadata:
     helm.sh/resource-policy: keep
   {{- end }}
 spec:
-  policyName: cask-withhold-standbys
+  policyName: cask-confine-standbys
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: cask-withhold-standbys
+  name: cask-confine-standbys
   labels:
     {{- include "cask.labels" (list . "cask-confine") | nindent 4 }}
   {{- if $keep }}

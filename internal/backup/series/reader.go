@@ -1,6 +1,7 @@
 package series
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -159,36 +160,50 @@ func (r *read) plan(ctx context.Context, from *Reader) (byPart [][]placed, err e
 }
 
 func (r *read) fromPart(ctx context.Context, blocks []placed) error {
-	var frame []byte
+	var content []byte
 	var err error
 	for i, b := range blocks {
-		if i == 0 || b.Frame != blocks[i-1].Frame {
-			frame, err = r.objects.readFrame(ctx, b.Entry)
+		if err == nil || b.Frame != blocks[i-1].Frame { // a damaged frame is not read again
+			content, err = r.objects.readBlock(ctx, b.Entry)
 		}
-		at := int(b.Slot) * BlockSize
 		switch {
 		case errors.Is(err, ErrDamaged):
 			r.fail(b.off, err)
 		case err != nil:
 			return err
-		case at+BlockSize > len(frame) || index.Sum(frame[at:at+BlockSize]) != b.Hash:
+		case index.Sum(content) != b.Hash:
 			r.fail(b.off, fmt.Errorf("a block in part %s has a wrong hash", b.Frame.Object))
 		default:
-			r.fill(b.off, frame[at:at+BlockSize])
+			r.fill(b.off, content)
 		}
 	}
 	return nil
 }
 
-func (o *objects) readFrame(ctx context.Context, e index.Entry) ([]byte, error) {
-	if frame, ok := o.frames.Get(e.Frame); ok {
-		return frame, nil
+// slot is the place of a block in a part.
+type slot struct {
+	frame  pack.Ref
+	number uint8
+}
+
+// readBlock keeps the later blocks of a frame until they are read. After many small backups, the blocks of a frame are
+// far apart in the volume, with those of hundreds of other parts between them.
+func (o *objects) readBlock(ctx context.Context, e index.Entry) ([]byte, error) {
+	if content, ok := o.ahead.Take(slot{e.Frame, e.Slot}); ok {
+		return content, nil
 	}
 	frame, err := o.parts.Read(ctx, e.Frame)
-	if err == nil {
-		o.frames.Add(e.Frame, frame, cap(frame)+256)
+	if err != nil {
+		return nil, err
 	}
-	return frame, err
+	if len(frame) != int(e.Blocks)*BlockSize {
+		return nil, fmt.Errorf("%w: a frame in part %s has %d bytes, not %d blocks", ErrDamaged, e.Frame.Object, len(frame), e.Blocks)
+	}
+	content := func(n uint8) []byte { return frame[int(n)*BlockSize:][:BlockSize] }
+	for n := e.Slot + 1; n < e.Blocks; n++ {
+		o.ahead.Add(slot{e.Frame, n}, bytes.Clone(content(n)), BlockSize+256)
+	}
+	return content(e.Slot), nil
 }
 
 // overlap returns the bytes of the read that are in the block at off.

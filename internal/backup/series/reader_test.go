@@ -3,6 +3,7 @@ package series
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -47,6 +48,33 @@ func TestSequentialReadsMakeFewRequests(t *testing.T) {
 	f.must(r.ReadAt(t.Context(), make([]byte, 4096), 20*mib))
 	if moved := f.bucket.Traffic().Downloaded - before.Downloaded; moved > mib {
 		t.Errorf("one random read moved %d bytes", moved)
+	}
+}
+
+// TestRestoreAfterManySmallBackups: neighbors in the volume are in different parts, and there are more of these than a
+// reader keeps open. Each frame must still be downloaded only once.
+func TestRestoreAfterManySmallBackups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long test: writes 400 points")
+	}
+	f := newFixture(t, buckettest.Options{})
+	const points, blocksEach = 400, 2 * index.FrameBlocks
+	d := newDisk(points * blocksEach * BlockSize)
+	for i := range uint64(points) {
+		for n := range uint64(blocksEach) {
+			d.write(n*points+i, 1)
+		}
+		r := d.request(fmt.Sprint("p", i))
+		r.Keep = 1
+		f.write(r)
+	}
+	before := f.bucket.Traffic()
+	f.wantIntact(fmt.Sprint("p", points-1), d)
+	after := f.bucket.Traffic()
+	ratio := float64(after.Downloaded-before.Downloaded) / float64(d.size)
+	t.Logf("downloaded %.1f times the volume, with %.2f requests for each block", ratio, float64(after.Calls-before.Calls)/(points*blocksEach))
+	if ratio > 3 {
+		t.Fail()
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 const (
 	indexCacheSize = 8 << 20
 	partCacheSize  = 32 << 20
-	frameCacheSize = 12 << 20
+	aheadCacheSize = 48 << 20
 )
 
 const maxSeries = 1 << 20 // of a bucket
@@ -61,7 +61,7 @@ type objects struct {
 	partPlace, indexPlace pack.Place
 	index                 *index.Store
 	parts                 *pack.Reader
-	frames                *lru.Cache[pack.Ref, []byte]
+	ahead                 *lru.Cache[slot, []byte] // see readBlock
 }
 
 // New returns a handle. It does not contact the bucket, and the series need not exist.
@@ -139,7 +139,7 @@ func (s *Series) unlock(h *head) (*objects, error) {
 
 // newObjects returns a reader with empty caches.
 func (s *Series) newObjects(key seriesKey) *objects {
-	o := &objects{key: key, frames: lru.New[pack.Ref, []byte](frameCacheSize),
+	o := &objects{key: key, ahead: lru.New[slot, []byte](aheadCacheSize),
 		partPlace:  pack.Place{Bucket: s.bucket, Prefix: s.name + "/parts/", MACKey: key.mac},
 		indexPlace: pack.Place{Bucket: s.bucket, Prefix: s.name + "/index/", MACKey: key.mac, Mirrored: true}}
 	o.index = index.NewStore(pack.NewReader(o.indexPlace, []age.Identity{key.identity}, indexCacheSize))

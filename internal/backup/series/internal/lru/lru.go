@@ -49,9 +49,25 @@ func (c *Cache[K, V]) Add(key K, value V, cost int) V {
 	}
 	c.items[key] = c.order.PushFront(item[K, V]{key, value, cost})
 	for c.cost += cost; c.cost > c.limit; {
-		oldest := c.order.Remove(c.order.Back()).(item[K, V])
-		delete(c.items, oldest.key)
-		c.cost -= oldest.cost
+		c.removeLocked(c.order.Back())
 	}
 	return value
+}
+
+// Take finds a value, and removes it.
+func (c *Cache[K, V]) Take(key K) (value V, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, ok := c.items[key]
+	if !ok {
+		return value, false
+	}
+	return c.removeLocked(e), true
+}
+
+func (c *Cache[K, V]) removeLocked(e *list.Element) V {
+	removed := c.order.Remove(e).(item[K, V])
+	delete(c.items, removed.key)
+	c.cost -= removed.cost
+	return removed.value
 }

@@ -15,6 +15,9 @@ func TestLeastRecentlyUsedGoesFirst(t *testing.T) {
 			t.Errorf("%s is cached: %v", key, ok)
 		}
 	}
+	if got, ok := c.Take("c"); got != 3 || !ok || c.cost != 4 {
+		t.Errorf("took %d, %v, and left a cost of %d", got, ok, c.cost)
+	}
 	c.Add("too large", 4, 11)
 	if c.cost != 0 || len(c.items) != 0 {
 		t.Errorf("%d values are left", len(c.items))

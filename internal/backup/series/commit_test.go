@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -157,6 +158,32 @@ func TestStoreWithoutConditionalWrites(t *testing.T) {
 			_, err := f.series.TakeOver(t.Context(), Takeover{Owner: "west", Force: true})
 			f.wantError(err, bucket.ErrNoConditionalWrites)
 		}
+	}
+}
+
+// TestVerificationUndoesNoPointWithoutConditionalWrites lets the manifest of a verification, which runs in a pod of its
+// own, arrive before each request of a write in turn.
+func TestVerificationUndoesNoPointWithoutConditionalWrites(t *testing.T) {
+	for at, reached := int64(1), true; reached; at++ {
+		f := newFixture(t, buckettest.Options{Conditions: buckettest.ConditionsIgnored})
+		d := f.backUp("first", newDisk(mib).write(0, 1))
+		f.fail(buckettest.Put, "manifests", buckettest.Fault{Err: bucket.ErrUnavailable, Effect: buckettest.Delayed})
+		_, err := f.cluster("a").Verify(t.Context(), 1)
+		f.wantError(err, bucket.ErrUnavailable)
+		var calls atomic.Int64
+		f.bucket.SetFaults(func(buckettest.Call) buckettest.Fault {
+			if calls.Add(1) == at {
+				f.bucket.Deliver()
+			}
+			return buckettest.Fault{}
+		})
+		_, err = f.series.Write(t.Context(), d.write(0, 1).request("second"))
+		reached = calls.Load() >= at
+		if f.bucket.SetFaults(nil); errors.Is(err, ErrConflict) {
+			_, err = f.series.Write(t.Context(), d.request("second"))
+		}
+		f.must(err)
+		wantEqual(t, fmt.Sprint("points, with the verification before request ", at), f.pointNames(), []string{"first", "second"})
 	}
 }
 

@@ -158,7 +158,10 @@ func (w *write) finish(ctx context.Context) (Point, error) {
 		return Point{}, err
 	}
 	if w.request.Keep == 0 || w.request.Release { // the next manifest may be far off
-		_, _ = w.series.repeat(ctx) // the point is stored in any case
+		// After an error the point is stored, too. But without conditional writes, a verification can replace its manifest.
+		if h, err := w.series.repeat(ctx); err == nil && !h.hasPoint(added.Number) {
+			return Point{}, fmt.Errorf("%w: the manifest that added point %s to %s was replaced: try again", ErrConflict, added.Name, h.Series)
+		}
 	}
 	w.report(w.progress.Total)
 	return added.export(), nil

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -54,6 +55,10 @@ func Probe(ctx context.Context, b Bucket) (features Features, err error) {
 
 func probeConditionalWrites(ctx context.Context, b Bucket) (bool, error) {
 	key, content := ProbeDirectory+rand.Text(), rand.Text()
+	// Each use of a series ends at a manifest that does not exist. Amazon S3 denies that to keys with too few rights.
+	if _, err := b.Get(ctx, key, probeMaxSize); !errors.Is(err, ErrNotFound) {
+		return false, fmt.Errorf("ask for an object that does not exist, which needs s3:GetObject and s3:ListBucket: %w", cmp.Or(err, ErrExists))
+	}
 	if err := b.Put(ctx, key, []byte(content), PutOptions{}); err != nil {
 		return false, err
 	}

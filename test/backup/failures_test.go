@@ -36,9 +36,13 @@ func TestFailures(t *testing.T) {
 		"broken into": brokenInto, "locks end": locksEnd, "hidden takeover": hiddenTakeover,
 		"two promotions": twoPromotions, "late manifest": lateManifest, "random": randomFaults,
 	}
+	versioned := map[string]func(*site){"two promotions": twoPromotions, "late manifest": lateManifest, "random": randomFaults}
 	s3test.Each(t, func(t *testing.T, server *s3test.Server) {
 		for name, test := range plain {
 			t.Run("plain/"+name, func(t *testing.T) { test(newSite(t, server, s3test.BucketOptions{})) })
+		}
+		for name, test := range versioned {
+			t.Run("versioned/"+name, func(t *testing.T) { test(newSite(t, server, s3test.BucketOptions{Versioning: true})) })
 		}
 		for name, test := range locked {
 			t.Run("locked/"+name, func(t *testing.T) { test(newSite(t, server, s3test.BucketOptions{Locking: true})) })

@@ -28,8 +28,8 @@ IMAGES=(buildah mmdebstrap)
 JUDGES=(zfsutils-linux libzfslinux-dev e2fsprogs xfsprogs fio fuse3 jq spin qemu-system-common fdisk)
 # Initiators and a decoder that judge the iSCSI target.
 ISCSI=(libiscsi-bin qemu-utils qemu-block-extra tshark)
-# age and zstd read backups without Cask, and make bench-backup compares with restic.
-BACKUPS=(age zstd python3 restic)
+# age and zstd read backups without Cask, rclone rescues locked ones, and make bench-backup compares with restic.
+BACKUPS=(age zstd python3 rclone restic)
 PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@]}" "${BACKUPS[@]}")
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
 VM=(qemu-system-x86 openssh-client busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)

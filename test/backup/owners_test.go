@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -117,8 +118,7 @@ func lockFor(d time.Duration) func(*process) { return func(p *process) { p.optio
 // brokenInto: the intruder has all that the cluster has.
 func brokenInto(s *site) {
 	s.backUp(s.open(lockFor(time.Hour)), "p1", "p2")
-	good, err := s.open().State(s.ctx)
-	must(s.T, err)
+	before := s.awaitQuietSecond()
 	for i, key := range s.keys("") {
 		s.want(s.direct.Delete(s.ctx, key), bucket.ErrLocked)
 		if i%2 == 0 {
@@ -138,9 +138,39 @@ func brokenInto(s *site) {
 		return collected.Locked >= 2
 	})
 	s.wantPoints()
-	before := s.open(func(p *process) { p.options.AsOf = good.Manifest })
-	s.wantContent(before, "p1")
-	s.wantContent(before, "p2")
+	s.overwrite(seriesName+"/manifests/999999999999", []byte("ransom"))
+	s.want(errorOf(s.open().State(s.ctx)), series.ErrDamaged)
+
+	rescued := newSite(s.T, s.server, s3test.BucketOptions{})
+	rescued.key, rescued.points = s.key, s.points
+	s.copyAsOf(before, rescued)
+	rescued.wantPoints("p1", "p2")
+}
+
+// awaitQuietSecond returns a time of the store that is after all writes so far, and before all later ones.
+func (s *site) awaitQuietSecond() time.Time {
+	quiet := time.Now().Truncate(time.Second).Add(time.Second)
+	waittest.For(s.T, "the store's clock", func() bool {
+		page, err := s.direct.List(s.ctx, bucket.ListOptions{Limit: 1})
+		must(s.T, err)
+		return page.Now.After(quiet)
+	})
+	return quiet
+}
+
+// copyAsOf runs the command of docs/s3.md.
+func (s *site) copyAsOf(when time.Time, to *site) {
+	if _, err := exec.LookPath("rclone"); err != nil {
+		s.Skip("rclone is not installed: run make setup")
+	}
+	from := s.config
+	cmd := exec.CommandContext(s.ctx, "rclone", "copy", fmt.Sprintf(`s3,version_at="%s":%s/%s`, when.UTC().Format(time.RFC3339), from.Bucket, from.Prefix),
+		fmt.Sprintf("s3:%s/%s", to.config.Bucket, to.config.Prefix))
+	cmd.Env = []string{"HOME=" + s.TempDir(), "RCLONE_CONFIG_S3_TYPE=s3", "RCLONE_S3_PROVIDER=Other", "RCLONE_S3_ENDPOINT=" + from.Endpoint,
+		"RCLONE_S3_REGION=" + s3test.Region, "RCLONE_S3_ACCESS_KEY_ID=" + from.Credentials.AccessKeyID, "RCLONE_S3_SECRET_ACCESS_KEY=" + from.Credentials.SecretAccessKey}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		s.Fatalf("rclone: %v\n%s", err, out)
+	}
 }
 
 // locksEnd: renewed locks hold, and the space of the other objects comes back.

@@ -38,7 +38,8 @@ type site struct {
 	ctx    context.Context
 	server *s3test.Server
 	proxy  *s3test.Proxy
-	direct *bucket.S3 // without the proxy
+	config bucket.Config // without the proxy
+	direct *bucket.S3    // the same
 	random *rand.Rand
 	key    *age.X25519Identity
 
@@ -49,7 +50,7 @@ type site struct {
 func newSite(t *testing.T, server *s3test.Server, options s3test.BucketOptions) *site {
 	config := server.NewBucket(t, options)
 	s := &site{
-		T: t, ctx: t.Context(), server: server, proxy: s3test.NewProxy(t, config), direct: s3test.Open(t, config),
+		T: t, ctx: t.Context(), server: server, proxy: s3test.NewProxy(t, config), config: config, direct: s3test.Open(t, config),
 		random: rand.New(rand.NewPCG(uint64(seedtest.MixWithName(t)), 0)), key: newKey(t), points: map[string]image{},
 	}
 	s.grow(1 << 20)

@@ -33,7 +33,7 @@ func (s *Series) Collect(ctx context.Context, grace time.Duration) (Collected, e
 	if grace < 0 {
 		return Collected{}, fmt.Errorf("%w: objects cannot be kept for %v", ErrInvalid, grace)
 	}
-	h, o, err := s.loadWritable(ctx)
+	h, o, err := s.loadUnlocked(ctx)
 	if err != nil {
 		return Collected{}, err
 	}

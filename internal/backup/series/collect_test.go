@@ -17,8 +17,7 @@ func TestDeletedPointStaysUntilItExpires(t *testing.T) {
 	d := newDisk(mib).write(0, 64)
 	first := f.backUp("first", d)
 	f.backUp("second", d.write(0, 32))
-	f.must(f.series.Delete(t.Context(), "first", "second", "none"))
-	f.must(f.series.Undelete(t.Context(), "second"))
+	f.must(f.series.Delete(t.Context(), "first", "none"))
 	for _, want := range [][]string{nil, {"first"}} {
 		f.pass(6 * day)
 		f.wantIntact("first", first)
@@ -29,7 +28,7 @@ func TestDeletedPointStaysUntilItExpires(t *testing.T) {
 			wantEqual(t, "expired", names, want)
 		}), nil)
 	}
-	f.wantError(f.series.Undelete(t.Context(), "first"), ErrNoPoint)
+	wantEqual(t, "points", f.pointNames(), []string{"second"})
 	if c := f.collect(); c.Bytes < 32*BlockSize || c.Stored > 70*BlockSize {
 		t.Errorf("%+v", c)
 	}

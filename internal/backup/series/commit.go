@@ -27,19 +27,11 @@ var (
 // contains its own earlier result. It returns errUnchanged if there is nothing to store.
 type change func(m *manifest, now time.Time) error
 
-// loadWritable is loadUnlocked for operations that change the bucket.
-func (s *Series) loadWritable(ctx context.Context) (*head, *objects, error) {
-	if s.options.AsOf != 0 {
-		return nil, nil, fmt.Errorf("%w: series %s is open at manifest %d, only for reading", ErrInvalid, s.name, s.options.AsOf)
-	}
-	return s.loadUnlocked(ctx)
-}
-
 // update stores a change as the next manifest.
 func (s *Series) update(ctx context.Context, edit change) (*head, error) {
 	var next *manifest
 	for range maxAttempts {
-		h, o, err := s.loadWritable(ctx)
+		h, o, err := s.loadUnlocked(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -162,7 +154,7 @@ func (s *Series) pruneManifests(ctx context.Context, newest uint64) error {
 
 // loadOrCreate stores the first manifest if there is none. It has the key, which the first objects need.
 func (s *Series) loadOrCreate(ctx context.Context, owner string) (*head, *objects, error) {
-	h, o, err := s.loadWritable(ctx)
+	h, o, err := s.loadUnlocked(ctx)
 	if !errors.Is(err, ErrNoSeries) {
 		return h, o, err
 	}

@@ -106,8 +106,7 @@ func TestLateWriteOfFormerOwnerFails(t *testing.T) {
 					_, err := late.Write(t.Context(), round(d.snapshot(), "east", "late"))
 					f.wantError(err, ErrSuperseded)
 				}
-				p, ok := f.state().Common("east")
-				wantEqual(t, "common point", []any{p.Name, ok, slices.Contains(f.pointNames(), "late")}, []any{"common", true, false})
+				wantEqual(t, "common point", []any{f.state().Handovers[0].Point, slices.Contains(f.pointNames(), "late")}, []any{"common", false})
 				f.wantIntact("common", common)
 			})
 		}

@@ -26,22 +26,6 @@ func (s *Series) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// Undelete brings back a deleted point that has not expired.
-func (s *Series) Undelete(ctx context.Context, name string) error {
-	_, err := s.update(ctx, func(m *manifest, _ time.Time) error {
-		p := m.point(name)
-		switch {
-		case p == nil:
-			return s.noPoint(name)
-		case p.Deleted.IsZero():
-			return errUnchanged
-		}
-		p.Deleted = time.Time{}
-		return nil
-	})
-	return err
-}
-
 func (s *Series) noPoint(name string) error {
 	return fmt.Errorf("%w: series %s has no point %.220q: it may have expired", ErrNoPoint, s.name, name)
 }

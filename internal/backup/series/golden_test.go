@@ -62,7 +62,7 @@ func TestGoldenSeries(t *testing.T) {
 
 	first, second, log := goldenDisks()
 	state := f.state()
-	common, _ := state.Common("east")
+	common, _ := state.Point(state.Handovers[0].Point)
 	wantEqual(t, "state", []any{state.Owner.ID, state.Authentic, common.Name, common.Deleted.IsZero(), state.Points[1].Notes, string(common.Members[0].Claim)},
 		[]any{"west", true, "first", false, "map[a:b]", `{"name":"data"}`})
 	f.wantIntact("first", first)

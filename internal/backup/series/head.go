@@ -79,10 +79,7 @@ func (s *Series) loadHead(ctx context.Context) (*head, error) {
 
 // findLast returns a head with the highest number and the time.
 func (s *Series) findLast(ctx context.Context, known *head) (*head, error) {
-	h := &head{last: s.options.AsOf, now: time.Now().UTC().Truncate(time.Second), readAt: time.Now()}
-	if h.last != 0 {
-		return h, nil
-	}
+	h := &head{now: time.Now().UTC().Truncate(time.Second), readAt: time.Now()}
 	if known != nil {
 		if err := s.listLast(ctx, h, known.last-1); err != nil {
 			return nil, err
@@ -151,13 +148,10 @@ func (s *Series) readHead(ctx context.Context, h, known *head) error {
 		if errors.Is(err, ErrDamaged) { // the download may have been corrupted on its way
 			err = s.readManifest(ctx, h, n, known)
 		}
-		missing := errors.Is(err, bucket.ErrNotFound)
 		switch {
-		case s.options.AsOf != 0 && missing:
-			return fmt.Errorf("%w: the bucket has no %s: choose a number that it has", ErrInvalid, s.manifestKey(n))
-		case damage != nil && missing:
+		case damage != nil && errors.Is(err, bucket.ErrNotFound):
 			return damage
-		case s.options.AsOf != 0 || !errors.Is(err, ErrDamaged):
+		case !errors.Is(err, ErrDamaged):
 			return err
 		case damage == nil:
 			damage = err

@@ -126,7 +126,7 @@ func TestNewRecipientsGetAFullBackup(t *testing.T) {
 
 func TestManifestOfAnotherKeyIsRefused(t *testing.T) {
 	f := newFixture(t, buckettest.Options{})
-	d := f.backUp("p", newDisk(mib).write(0, 3))
+	f.backUp("p", newDisk(mib).write(0, 3))
 	h, err := f.series.loadHead(t.Context())
 	f.must(err)
 	identity, err := age.GenerateX25519Identity()
@@ -141,13 +141,4 @@ func TestManifestOfAnotherKeyIsRefused(t *testing.T) {
 		_, err := s.Collect(t.Context(), 0)
 		f.wantError(err, ErrKey)
 	}
-
-	earlier := f.fresh()
-	earlier.options.AsOf = h.Number
-	r, err := earlier.Open(t.Context(), "p", "")
-	f.must(err)
-	missing, err := restore(t.Context(), r, d)
-	f.must(err)
-	wantEqual(t, "missing", missing, nil)
-	f.wantError(earlier.Delete(t.Context(), "p"), ErrInvalid)
 }

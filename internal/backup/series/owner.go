@@ -74,23 +74,6 @@ func (m *manifest) handOver(to Owner, now time.Time) {
 	m.Owner, m.LastWrite, m.Draft = to, rand.Text(), nil
 }
 
-// Release ends the writes of an owner, and lets any other take the series without force.
-func (s *Series) Release(ctx context.Context, owner string) error {
-	if owner == "" {
-		return fmt.Errorf("%w: only an owner can release a series", ErrInvalid)
-	}
-	_, err := s.update(ctx, func(m *manifest, _ time.Time) error {
-		handedOver := slices.ContainsFunc(m.Handovers, func(h Handover) bool { return h.From == owner && !h.Forced })
-		if handedOver || m.Owner.ID == owner && m.Owner.Released {
-			return errUnchanged
-		}
-		err := m.checkOwner(owner)
-		m.Owner.Released = true
-		return err
-	})
-	return err
-}
-
 // checkOwner returns an error unless that owner may write.
 func (m *manifest) checkOwner(owner string) error {
 	switch {

@@ -7,6 +7,12 @@ import (
 	"github.com/cask-storage/cask/internal/backup/bucket/buckettest"
 )
 
+func lastRound(d *disk, owner, name string) Request {
+	r := round(d, owner, name)
+	r.Release = true
+	return r
+}
+
 func TestPlannedFailoverAndFailback(t *testing.T) {
 	f := newFixture(t, buckettest.Options{})
 	east, west := f.series, f.fresh()
@@ -14,10 +20,8 @@ func TestPlannedFailoverAndFailback(t *testing.T) {
 	f.write(round(d, "east", "e1"))
 	_, err := west.TakeOver(t.Context(), Takeover{Owner: "west"})
 	f.wantError(err, ErrNotReleased)
-	f.wantError(west.Release(t.Context(), "west"), ErrSuperseded)
 
-	last := round(d, "east", "e2")
-	last.Release = true
+	last := lastRound(d, "east", "e2")
 	f.write(last)
 	f.write(last)
 	_, err = east.Write(t.Context(), round(d.snapshot(), "east", "e3"))
@@ -28,7 +32,8 @@ func TestPlannedFailoverAndFailback(t *testing.T) {
 		wantEqual(t, "owner", state.Owner, Owner{ID: "west", Notes: map[string]string{"a": "b"}})
 		wantEqual(t, "handovers", []any{len(state.Handovers), state.Handovers[0].Point, state.Handovers[0].Forced}, []any{1, "e2", false})
 	}
-	f.must(east.Release(t.Context(), "east")) // a late retry
+	f.write(last) // a late retry
+	wantEqual(t, "released", f.state().Owner.Released, false)
 
 	f.series = west
 	_, err = west.Write(t.Context(), round(d, "west", "e2"))
@@ -39,12 +44,12 @@ func TestPlannedFailoverAndFailback(t *testing.T) {
 	wantEqual(t, "points", f.pointNames(), []string{"e2", "w2", "w3", "w4"})
 	wantEqual(t, "changes to fetch", changesOf(f, f.open("w4"), f.open("e2")), extentsOf([]uint64{0, 10, 11, 12, 13, 14}))
 
-	f.must(west.Release(t.Context(), "west"))
+	f.write(lastRound(d, "west", "w5"))
 	_, err = east.TakeOver(t.Context(), Takeover{Owner: "east"})
 	f.must(err)
 	f.series = east
 	wantEqual(t, "bytes sent", f.write(round(d, "east", "e4")).Stats.Changed, BlockSize)
-	wantEqual(t, "points", f.pointNames(), []string{"w3", "w4", "e4"})
+	wantEqual(t, "points", f.pointNames(), []string{"w4", "w5", "e4"})
 	f.wantIntact("e4", d)
 }
 
@@ -77,8 +82,8 @@ func TestOwnerTakesBackWhatItReleased(t *testing.T) {
 	f := newFixture(t, buckettest.Options{})
 	d := newDisk(mib)
 	f.write(round(d, "east", "p1"))
-	f.before(buckettest.Put, "manifests", func() { f.must(f.cluster("a").Release(t.Context(), "east")) })
-	_, err := f.series.Write(t.Context(), round(d, "east", "p2"))
+	f.before(buckettest.Put, "manifests", func() { f.write(lastRound(d.snapshot(), "east", "last")) })
+	_, err := f.cluster("a").Write(t.Context(), round(d, "east", "p2"))
 	f.wantError(err, ErrReleased)
 	state, err := f.series.TakeOver(t.Context(), Takeover{Owner: "east"})
 	f.must(err)

@@ -31,9 +31,6 @@ type Options struct {
 	Keys Keys
 	// Lock, unless it is zero, locks each new object for that long. See [Series.RenewLocks].
 	Lock time.Duration
-	// AsOf, unless it is zero, reads that manifest instead of the newest, and refuses all changes. In a bucket with
-	// object lock it shows the series as it was before an intruder added manifests.
-	AsOf uint64
 }
 
 // Series is a handle for one series. Keep it: it has the caches, and remembers where the manifests end.

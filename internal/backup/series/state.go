@@ -110,20 +110,6 @@ func (s State) Newest() (Point, bool) {
 	return Point{}, false
 }
 
-// Common returns the point at which a former owner lost the series. For a failback it fetches what it has changed
-// itself since that point, and what [Reader.Changed] lists between that point and the newest.
-func (s State) Common(formerOwner string) (Point, bool) {
-	i := slices.IndexFunc(s.Handovers, func(h Handover) bool { return h.From == formerOwner })
-	if i < 0 {
-		return Point{}, false
-	}
-	p, ok := s.Point(s.Handovers[i].Point)
-	if !ok || p.Number > s.Handovers[i].Manifest { // a later point has taken the name
-		return Point{}, false
-	}
-	return p, true
-}
-
 // Member finds a member. The empty name also finds the only member.
 func (p Point) Member(name string) (Member, bool) {
 	for _, m := range p.Members {

@@ -54,7 +54,7 @@ func (s *Series) Verify(ctx context.Context, share float64) (Report, error) {
 	if !(share > 0 && share <= 1) {
 		return Report{}, fmt.Errorf("%w: a share of %v cannot be verified: give a number above 0 and up to 1", ErrInvalid, share)
 	}
-	h, o, err := s.loadWritable(ctx)
+	h, o, err := s.loadUnlocked(ctx)
 	if err != nil {
 		return Report{}, err
 	}

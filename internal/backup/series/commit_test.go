@@ -197,6 +197,10 @@ func TestOneDamagedManifestUndoesNothing(t *testing.T) {
 			wantEqual(t, "damaged manifests", f.verify(1).DamagedManifests > 0, name != "lost")
 			wantEqual(t, "damaged manifests afterwards", f.state().DamagedManifests, 0)
 
+			f.must(f.series.Delete(t.Context(), "first"))
+			damageNewest()
+			wantEqual(t, "deleted", f.state().Points[0].Deleted, f.now())
+
 			_, err := f.series.TakeOver(t.Context(), Takeover{Owner: "west", Force: true})
 			f.must(err)
 			damageNewest()

@@ -11,15 +11,22 @@ import (
 // Delete marks points as deleted, with the store's time. They can be read until they expire.
 // A point or a series that does not exist is no error.
 func (s *Series) Delete(ctx context.Context, names ...string) error {
-	_, err := s.update(ctx, func(m *manifest, now time.Time) error {
-		result := errUnchanged
+	marked := false
+	mark := func(m *manifest, now time.Time) error {
 		for _, name := range names {
 			if p := m.point(name); p != nil && p.Deleted.IsZero() {
-				p.Deleted, result = now, nil
+				p.Deleted, marked = now, true
 			}
 		}
-		return result
-	})
+		if !marked {
+			return errUnchanged
+		}
+		return nil
+	}
+	_, err := s.update(ctx, mark)
+	if err == nil && marked { // callers forget the point now, so the loss of one manifest must not bring it back
+		_, err = s.update(ctx, mark)
+	}
 	if errors.Is(err, ErrNoSeries) {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"flag"
 	"fmt"
@@ -30,23 +29,35 @@ func TestCosts(t *testing.T) {
 	fmt.Fprintln(table, "volume\tstep\ttool\tdata MB\tmoved MB\tmoved:data\tseconds\tCPU seconds\tMB/s\tpeak MiB")
 	records := *mib << 20 / recordSize
 	for _, w := range []workload{
-		{"random", records, fillRandom, []int{records / 50}},
-		{"random", 10 * records, fillRandom, []int{records / 50, 10 * records / 50}},
-		{"rows", records, fillRows, []int{records / 50}},
+		{kind: "random", records: records, fill: fillRandom, changes: []int{records / 50}},
+		{kind: "random", records: 10 * records, fill: fillRandom, changes: []int{records / 50, 10 * records / 50}},
+		{kind: "rows", records: records, fill: fillRows, changes: []int{records / 50}},
+		{kind: "spread over 1 TiB", records: records, fill: fillRandom, changes: []int{records / 50}, thin: true},
 	} {
 		t.Run(w.String(), func(t *testing.T) { w.measure(t, table) })
 	}
 }
 
-// workload is a full volume, and the number of records that change before each later backup.
+// workload is the data of a volume, and the number of records that change before each later backup.
 type workload struct {
 	kind    string
 	records int
 	fill    func(record []byte, random *rand.Rand)
 	changes []int
+	thin    bool // the records are in thinRuns runs across thinSize. restic is left out: it would read all the holes
 }
 
+const thinSize, thinRuns = 1 << 40, 4096
+
 func (w workload) String() string { return fmt.Sprintf("%d MiB, %s", w.records*recordSize>>20, w.kind) }
+
+func (w workload) offsetOf(record int) int64 {
+	if !w.thin {
+		return int64(record) * recordSize
+	}
+	perRun := (w.records + thinRuns - 1) / thinRuns
+	return int64(record/perRun)*(thinSize/thinRuns) + int64(record%perRun)*recordSize
+}
 
 func fillRandom(record []byte, random *rand.Rand) { seedtest.Fill(record, random) }
 
@@ -61,75 +72,92 @@ func fillRows(record []byte, random *rand.Rand) {
 }
 
 func (w workload) measure(t *testing.T, table io.Writer) {
-	server, dir, random := s3test.Start(t, s3test.Versity), t.TempDir(), rand.New(rand.NewPCG(1, 2))
-	volume, err := os.Create(filepath.Join(dir, "image"))
+	server, random := s3test.Start(t, s3test.Versity), rand.New(rand.NewPCG(1, 2))
+	volume, err := os.Create(filepath.Join(t.TempDir(), "image"))
 	must(t, err)
 	defer volume.Close()
-	tools := []tool{newCask(t, server, volume.Name()), newRestic(t, server, volume.Name())}
-	report := func(step string, tool tool, records int, u usage) {
-		data := float64(records * recordSize)
-		moved := fmt.Sprintf("%.1f\t%.2f", float64(u.moved)/1e6, float64(u.moved)/data)
-		if u.moved == 0 {
-			moved = "\t"
+	tools := []tool{newCask(t, server)}
+	if w.thin {
+		must(t, volume.Truncate(thinSize))
+	} else {
+		tools = append(tools, newRestic(t, server))
+	}
+	// Each tool reads the volume, or makes an image that must equal it. Cask's copy stays, and catches up later.
+	copyOfCask := filepath.Join(t.TempDir(), "image")
+	run := func(name string, records int, s step) {
+		for i, tool := range tools {
+			switch {
+			case s.Action == backUp:
+				s.Image = volume.Name()
+			case i == 0:
+				s.Image = copyOfCask
+			default:
+				s.Image = filepath.Join(t.TempDir(), "image")
+			}
+			cmd := tool.command(s)
+			if cmd == nil {
+				continue
+			}
+			u, data := tool.measure(t, cmd), float64(records*recordSize)
+			fmt.Fprintf(table, "%v\t%s\t%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t%d\n", w, name, tool.name,
+				data/1e6, float64(u.moved)/1e6, float64(u.moved)/data, u.wall.Seconds(), u.cpu.Seconds(), data/1e6/u.wall.Seconds(), u.peak>>20)
+			if (s.Action == restore || s.Action == catchUp) && summarize(t, s.Image) != summarize(t, volume.Name()) {
+				t.Errorf("%s: %s has made another image", name, tool.name)
+			}
+			if s.Action == restore && i > 0 {
+				must(t, os.Remove(s.Image))
+			}
 		}
-		fmt.Fprintf(table, "%v\t%s\t%s\t%.1f\t%s\t%.2f\t%.2f\t%.0f\t%d\n",
-			w, step, tool.name, data/1e6, moved, u.wall.Seconds(), u.cpu.Seconds(), data/1e6/u.wall.Seconds(), u.peak>>20)
 	}
 
-	w.create(t, volume, random)
-	point := ""
-	for i, count := range append([]int{w.records}, w.changes...) {
-		step, changed := "first backup", block.Set(nil)
-		if i > 0 {
-			step, changed = fmt.Sprintf("%.2g%% changed", 100*float64(count)/float64(w.records)), w.change(t, volume, count, random)
-		}
-		must(t, volume.Sync())
-		point = fmt.Sprint("p", i)
-		for _, tool := range tools {
-			report(step, tool, count, tool.measure(t, tool.backUp(point, changed)))
-		}
+	w.change(t, volume, w.records, random)
+	run("first backup", w.records, step{Action: backUp, Point: "p0"})
+	run("restore", w.records, step{Action: restore, Point: "p0"})
+	for i, count := range w.changes {
+		share, base, point := fmt.Sprintf("%.2g%%", 100*float64(count)/float64(w.records)), fmt.Sprint("p", i), fmt.Sprint("p", i+1)
+		run(share+" changed", count, step{Action: backUp, Point: point, Changed: w.change(t, volume, count, random)})
+		run("fetch those "+share, count, step{Action: catchUp, Point: point, Base: base})
 	}
-	want := hashFile(t, volume.Name())
-	for _, tool := range tools {
-		target := filepath.Join(dir, "restored")
-		must(t, os.Mkdir(target, 0o700))
-		report("restore", tool, w.records, tool.measure(t, tool.restore(point, target)))
-		if hashFile(t, filepath.Join(target, "image")) != want {
-			t.Errorf("%s has restored another image", tool.name)
-		}
-		must(t, os.RemoveAll(target))
-	}
-}
-
-func (w workload) create(t *testing.T, volume *os.File, random *rand.Rand) {
-	out, record := bufio.NewWriterSize(volume, 1<<20), make([]byte, recordSize)
-	for range w.records {
-		w.fill(record, random)
-		_, _ = out.Write(record) // Flush has the error
-	}
-	must(t, out.Flush())
+	run("first read", 1, step{Action: readBlock, Point: fmt.Sprint("p", len(w.changes))})
 }
 
 // change writes that many different records, at random.
-func (w workload) change(t *testing.T, volume *os.File, count int, random *rand.Rand) block.Set {
-	var changed []block.Extent
+func (w workload) change(t *testing.T, volume *os.File, count int, random *rand.Rand) (changed block.Set) {
 	record := make([]byte, recordSize)
 	for i := range w.records {
-		if random.IntN(w.records-i) >= count-len(changed) {
+		if random.IntN(w.records-i) >= count {
 			continue
 		}
+		count--
 		w.fill(record, random)
-		must(t, errorOf(volume.WriteAt(record, int64(i)*recordSize)))
-		changed = append(changed, block.Extent{Off: uint64(i) * recordSize, Len: recordSize})
+		must(t, errorOf(volume.WriteAt(record, w.offsetOf(i))))
+		if e, last := (block.Extent{Off: uint64(w.offsetOf(i)), Len: recordSize}), len(changed)-1; last >= 0 && changed[last].End() == e.Off {
+			changed[last].Len += e.Len
+		} else {
+			changed = append(changed, e)
+		}
 	}
-	return block.SetOf(changed...)
+	must(t, volume.Sync())
+	return changed
 }
 
-func hashFile(t *testing.T, path string) string {
+// summarize hashes the size of an image, and its data with their places. It skips holes.
+func summarize(t *testing.T, path string) string {
 	file, err := os.Open(path)
 	must(t, err)
 	defer file.Close()
+	info, err := file.Stat()
+	must(t, err)
 	hash := sha256.New()
-	must(t, errorOf(io.Copy(hash, file)))
-	return string(hash.Sum(nil))
+	for from := uint64(0); ; {
+		page, next, err := imageFile{file}.listAllocated(t.Context(), from)
+		must(t, err)
+		for _, e := range page {
+			fmt.Fprint(hash, e)
+			must(t, errorOf(io.Copy(hash, io.NewSectionReader(file, int64(e.Off), int64(e.Len)))))
+		}
+		if from = next; next == 0 {
+			return fmt.Sprint(info.Size(), hash.Sum(nil))
+		}
+	}
 }

@@ -95,9 +95,9 @@ upgrade: ## an earlier release upgraded under the load of a database, on a lab c
 measure-failover: ## seconds from a lost node to the next commit, and pauses without kubelets, on the demo's cluster (FAILOVERS=6 SILENCE=10m)
 	@hack/measure.sh 'TestFailoverTime|TestSilentKubelets' -failovers $(or $(FAILOVERS),6) -silence $(or $(SILENCE),10m)
 
-.PHONY: measure-replication
-measure-replication: ## PostgreSQL fails over to a second cluster and back, next to the demo's cluster (root; FAILOVERS=10)
-	@hack/measure-replication.sh $(or $(FAILOVERS),10)
+.PHONY: measure-sites
+measure-sites: ## PostgreSQL fails over to a second cluster and back, next to the demo's cluster (root; FAILOVERS=10)
+	@hack/measure-sites.sh $(or $(FAILOVERS),10)
 
 .PHONY: measure-snapshots
 measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 groups, on the demo's cluster (about 40 min)

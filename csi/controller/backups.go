@@ -238,7 +238,9 @@ func (s *Server) answered(ctx context.Context, r snapshotRequest) (bool, error) 
 	return handle != "", err
 }
 
-// shownBackup needs a Backup that has a source, or is stored.
+// shownBackup needs a Backup that has a source, or is stored. It names no group. Otherwise the
+// snapshot controller would make a restore by ID a member: never ready without the group's objects,
+// and impossible to delete with them.
 func shownBackup(b *v1alpha1.Backup) *csi.Snapshot {
 	out := &csi.Snapshot{SnapshotId: backups.IDOf(b).String(), SourceVolumeId: b.Spec.Series, ReadyToUse: b.Stored()}
 	size, takenAt := b.Status.Size, b.Status.TakenAt
@@ -247,9 +249,6 @@ func shownBackup(b *v1alpha1.Backup) *csi.Snapshot {
 	}
 	if size != nil && takenAt != nil {
 		out.SizeBytes, out.CreationTime = size.Value(), timestamppb.New(takenAt.Time)
-	}
-	if group := b.Labels[v1alpha1.LabelGroup]; group != "" {
-		out.GroupSnapshotId = backupGroupPrefix + group
 	}
 	return out
 }

@@ -19,6 +19,7 @@ import (
 // It gets no answer before all are stored. external-snapshotter 8.6 keeps the members of the first
 // answer, and sets them back to not ready each time it looks at a group that is not ready yet.
 // While the call is pending it does not delete the group, so the driver looks for that wish itself.
+// After a final error it repeats the call without a pause, so a refusal stays pending too.
 
 // backupGroupPrefix begins the ID of a group of backups. The group's name follows.
 const backupGroupPrefix = "backups:"
@@ -33,7 +34,9 @@ func (g *groups) createBackups(ctx context.Context, r snapshotRequest, volumes [
 	}
 	all, err := g.backups(ctx, r.name)
 	if err == nil && len(all) < len(volumes) {
-		all, err = g.cutBackups(ctx, r, volumes, all)
+		if all, err = g.cutBackups(ctx, r, volumes, all); err != nil && r.content != "" {
+			err = status.Error(codes.Unavailable, status.Convert(err).Message())
+		}
 	}
 	switch {
 	case err != nil:

@@ -29,35 +29,39 @@ func (s *Server) listBackups(ctx context.Context, options ...client.ListOption) 
 	return slices.DeleteFunc(all.Items, func(b v1alpha1.Backup) bool { return b.DeletionTimestamp != nil }), nil
 }
 
-// findBackup returns the Backup of an ID, or nil. It prefers one that is not imported.
-func (s *Server) findBackup(ctx context.Context, id backups.ID) (found *v1alpha1.Backup, err error) {
+// findBackups returns the Backups of an ID: one that this cluster has taken, one that is imported, or both.
+func (s *Server) findBackups(ctx context.Context, id backups.ID) ([]v1alpha1.Backup, error) {
 	all, err := s.listBackups(ctx, client.MatchingLabels{v1alpha1.LabelStore: id.Store, v1alpha1.LabelSeries: id.Series})
-	for i := range all {
-		if backups.IDOf(&all[i]) == id && (found == nil || found.Imported()) {
-			found = &all[i]
-		}
-	}
-	return found, err
+	return slices.DeleteFunc(all, func(b v1alpha1.Backup) bool { return backups.IDOf(&b) != id }), err
 }
 
-// backup returns the Backup of an ID, which may still be uploading. If the cluster has none, it
-// imports one: the operator then looks into the bucket.
+// backup returns the Backup of an ID, which may still be uploading. It asks the bucket unless the
+// cluster has one. An abandoned one does not count: its point may be deleted, and not yet expired.
 func (s *Server) backup(ctx context.Context, text string) (*v1alpha1.Backup, error) {
 	id, err := backups.ParseID(text)
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	b, err := s.findBackup(ctx, id)
-	if err == nil && b == nil {
-		b = newBackup(fmt.Sprintf("imported-%.16x", sha256.Sum256([]byte(id.String()))), id)
-		if _, err = s.store(ctx, id.Store); err == nil {
-			err = s.createOrGetBackup(ctx, b)
-		}
-	}
-	if err == nil && b.Imported() {
-		err = s.awaitImport(ctx, b)
-	}
+	all, err := s.findBackups(ctx, id)
 	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(all, func(b v1alpha1.Backup) bool { return !b.Imported() && b.Reason() != v1alpha1.ReasonAbandoned }); i >= 0 {
+		return &all[i], nil
+	}
+	return s.importBackup(ctx, id)
+}
+
+// importBackup creates a Backup without a source. The operator then looks into the bucket.
+func (s *Server) importBackup(ctx context.Context, id backups.ID) (*v1alpha1.Backup, error) {
+	if _, err := s.store(ctx, id.Store); err != nil {
+		return nil, err
+	}
+	b := newBackup(fmt.Sprintf("imported-%.16x", sha256.Sum256([]byte(id.String()))), id)
+	if err := s.createOrGetBackup(ctx, b); err != nil {
+		return nil, err
+	}
+	if err := s.awaitImport(ctx, b); err != nil {
 		return nil, err
 	}
 	if b.Reason() == v1alpha1.ReasonAbandoned {
@@ -95,14 +99,16 @@ func (s *Server) deleteBackup(ctx context.Context, text string) error {
 	if err != nil {
 		return nil //nolint:nilerr // no backup has that ID, and CSI calls that deleted
 	}
-	b, err := s.findBackup(ctx, id)
-	switch {
-	case b == nil:
+	all, err := s.findBackups(ctx, id)
+	if err != nil {
 		return err
-	case b.Labels[v1alpha1.LabelGroup] != "":
-		return invalid("backup %s is part of group %s; delete the group", text, b.Labels[v1alpha1.LabelGroup])
 	}
-	return s.deleteBackups(ctx, *b)
+	for _, b := range all {
+		if group := b.Labels[v1alpha1.LabelGroup]; group != "" {
+			return invalid("backup %s is part of group %s; delete the group", text, group)
+		}
+	}
+	return s.deleteBackups(ctx, all...)
 }
 
 func (s *Server) deleteBackups(ctx context.Context, all ...v1alpha1.Backup) error {

@@ -207,6 +207,24 @@ func TestBackupOfAnotherClusterIsImported(t *testing.T) {
 	}
 }
 
+// A restored Backup object is abandoned if its point was deleted meanwhile. The bucket may still have that.
+func TestAbandonedBackupDoesNotHideItsPoint(t *testing.T) {
+	f := newBackupFixture(t)
+	first, err := f.backUp("s")
+	f.must(err)
+	f.report(f.allBackups()[0], v1alpha1.ReasonAbandoned)
+	f.s.opt.PublishTimeout = 20 * time.Millisecond
+	_, err = f.s.readyBackup(t.Context(), first.GetSnapshotId())
+	f.wantError(err, codes.Unavailable, "imported-")
+	f.report(f.allBackups()[0], v1alpha1.ReasonStored)
+	_, err = f.s.readyBackup(t.Context(), first.GetSnapshotId())
+	f.must(err)
+	f.must(f.s.deleteBackup(t.Context(), first.GetSnapshotId()))
+	if left := f.allBackups(); len(left) > 0 {
+		t.Errorf("left: %v", left)
+	}
+}
+
 func (f backupFixture) backUpGroup(g *groups) (*csi.VolumeGroupSnapshot, error) {
 	q := groupRequest(name, "pvc-2")
 	q.Parameters = backupParameters("volumegroupsnapshot", "g")
@@ -235,6 +253,10 @@ func TestGroupOfBackups(t *testing.T) {
 		t.Fatalf("%v, %v", done, err)
 	}
 	member := done.GetSnapshots()[0].GetSnapshotId()
+	listed, err := f.s.ListSnapshots(t.Context(), &csi.ListSnapshotsRequest{SnapshotId: member})
+	if err != nil || listed.GetEntries()[0].GetSnapshot().GetGroupSnapshotId() != "" {
+		t.Errorf("the snapshot controller would tie a restore by this ID to the group: %v, %v", listed, err)
+	}
 	_, err = f.s.DeleteSnapshot(t.Context(), &csi.DeleteSnapshotRequest{SnapshotId: member})
 	f.wantError(err, codes.InvalidArgument, "delete the group")
 	_, err = g.GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{GroupSnapshotId: done.GetGroupSnapshotId(), SnapshotIds: []string{member}})
@@ -243,6 +265,19 @@ func TestGroupOfBackups(t *testing.T) {
 	if left := f.allBackups(); err != nil || len(left) > 0 {
 		t.Errorf("left: %v, %v", left, err)
 	}
+}
+
+// After a final error for a group, csi-snapshotter repeats the call without a pause.
+func TestRefusedGroupOfBackupsStaysPending(t *testing.T) {
+	f := newBackupFixture(t)
+	f.must(f.api.Delete(t.Context(), &v1alpha1.BackupStore{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}))
+	g := &groups{s: f.s}
+	_, err := f.backUpGroup(g)
+	f.wantError(err, codes.Unavailable, "BackupStore vault does not exist")
+	q := groupRequest(name, "pvc-2")
+	q.Parameters = map[string]string{"store": "vault"}
+	_, err = g.CreateVolumeGroupSnapshot(t.Context(), q)
+	f.wantError(err, codes.FailedPrecondition) // without a content, only the caller can end the request
 }
 
 func TestFailedGroupOfBackupsLeavesNothing(t *testing.T) {

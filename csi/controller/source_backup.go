@@ -56,9 +56,11 @@ func (s *Server) awaitBackupOpened(ctx context.Context, w wanted, v *v1alpha1.Vo
 	var c *metav1.Condition
 	err := poll(ctx, 2*s.opt.PlacementTimeout, func() time.Duration { return 2 * s.opt.PollInterval }, func(ctx context.Context) (bool, error) {
 		var now v1alpha1.Volume
-		err := s.get(ctx, w.name, &now)
+		if err := s.get(ctx, w.name, &now); err != nil {
+			return false, err
+		}
 		*v, c = now, meta.FindStatusCondition(now.Status.Conditions, v1alpha1.ConditionSource)
-		return c != nil || !v.Copying(), err
+		return c != nil || !v.Copying(), nil
 	})
 	if err != nil && !errors.Is(err, errNotYet) {
 		return keepPending(err)

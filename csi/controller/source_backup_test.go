@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -8,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/pkg/target"
@@ -76,4 +80,16 @@ func TestCreateVolumeFromBackup(t *testing.T) {
 	}
 	f.must(f.api.Delete(t.Context(), claim))
 	f.wantError(f.restore(restoredID, "shop", 2<<30), codes.NotFound, "was deleted")
+}
+
+// A volume that cannot be read at the end of the wait does not count as restored.
+func TestRestoreWhileTheAPIServerFails(t *testing.T) {
+	f := newBackupFixture(t)
+	f.s.opt.PlacementTimeout = 0
+	f.s.opt.Client = interceptor.NewClient(f.api.(client.WithWatch), interceptor.Funcs{
+		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+			return errors.New("connection refused")
+		}})
+	v := made(func(v *v1alpha1.Volume) { v.Spec.Source = &v1alpha1.VolumeSource{Snapshot: restoredID} })
+	f.wantError(f.s.awaitBackupOpened(t.Context(), wanted{name: name}, v), codes.Unavailable)
 }

@@ -159,7 +159,7 @@ const ConditionMaintained = "Maintained"
 const (
 	ReasonStored    = "Stored"    // True: the bucket has the backup
 	ReasonUploading = "Uploading" // a mover runs
-	ReasonAbandoned = "Abandoned" // final: the bucket lacks the backup, and there is no snapshot to upload
+	ReasonAbandoned = "Abandoned" // final: the bucket lacks the backup or has it as deleted, and there is no snapshot to upload
 	ReasonDeleted   = "Deleted"   // final: the bucket has recorded the deletion
 )
 

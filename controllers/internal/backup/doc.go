@@ -9,7 +9,7 @@
 //
 // # Invariants
 //
-//  1. A Backup is Ready only after a mover has found its point in the bucket.
+//  1. A Backup is Ready only after a mover has found its point in the bucket, and not deleted.
 //  2. The Snapshot of a Backup stays until that, or until the Backup is deleted. It keeps its Volume.
 //  3. A series has one mover at a time, because all have the same name. The cluster has at most
 //     Settings.BackupsAtOnce of them, and series get their turns in order.
@@ -39,6 +39,7 @@
 //	a Snapshot never gets its Backup        it is deleted after an hour
 //	the cluster's key does not fit          the next mover gets the store's private key
 //	a volume restores from a deleted point  nothing of the series expires
+//	the whole cluster is cloned or set back points without a Backup are no base for a list of changes
 //	the kind Backup is deleted              the objects go, and their points stay
 //
 // Concurrency: each reconciler makes one pass at a time.

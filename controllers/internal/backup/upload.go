@@ -16,8 +16,10 @@ import (
 	"github.com/cask-storage/cask/internal/rules/mover"
 )
 
-// progressInterval is how often a mover is asked, and so the status written.
-const progressInterval = 15 * time.Second
+const (
+	progressInterval = 15 * time.Second // how often a mover is asked, and so the status written
+	maxBases         = 8
+)
 
 // head is the next backup to upload. They go in order, so that each is the base of the next.
 func (p *pass) head() *v1alpha1.Backup { return p.findBackup((*v1alpha1.Backup).Pending) }
@@ -73,10 +75,20 @@ func (p *pass) planUpload() (*v1alpha1.Backup, *resources.Mover) {
 	task, sources := mover.Upload{Series: b.Spec.Series, Point: b.Spec.Point}, []string(nil)
 	if !gone {
 		task, sources = buildUpload(b, p.volume), []string{p.volume.Name}
+		task.Bases = p.listBases(b)
 	}
 	m := p.newMover(mover.CommandUpload, task)
 	m.Sources, m.Identity = sources, b.Reason() == mover.ReasonKey
 	return b, withJob(m, job{Upload: b.UID, LooksOnly: gone, Attempt: b.Status.Failures + 1})
+}
+
+// listBases returns the newest points before that of b. One that the bucket lacks does no harm.
+func (p *pass) listBases(b *v1alpha1.Backup) (points []string) {
+	end := slices.Index(p.all, b)
+	for _, earlier := range p.all[max(0, end-maxBases):end] {
+		points = append(points, earlier.Spec.Point)
+	}
+	return points
 }
 
 func buildUpload(b *v1alpha1.Backup, v *v1alpha1.Volume) mover.Upload {
@@ -137,7 +149,7 @@ func (p *pass) recordUpload() {
 		setStored(b, found)
 		p.care.dueBy(r.endedAt.Add(p.interval()))
 	case r.report.Reason == mover.ReasonNotFound && r.LooksOnly && gone:
-		setNotReady(b, trouble{v1alpha1.ReasonAbandoned, "its snapshot was deleted before the upload had ended; delete the VolumeSnapshot, and create another one"})
+		setNotReady(b, trouble{v1alpha1.ReasonAbandoned, "the bucket lacks it or has it as deleted, and its snapshot is gone; delete the VolumeSnapshot, and create another one"})
 	default:
 		b.Status.Failures = r.Attempt
 		setNotReady(b, r.trouble())

@@ -102,6 +102,7 @@ func (k *keeper) cut(s movertest.Snapshot) mover.Upload {
 	s.Data = k.data
 	seq := k.volume.Add(s)
 	return mover.Upload{Series: "s", Point: fmt.Sprint("p", seq), Address: k.volume.Address, VolumeUID: "u", Size: keptSize,
+		Bases:  []string{fmt.Sprint("p", seq-1)},
 		Origin: backups.Origin{Volume: "pvc-1", Epoch: 1, Seq: seq, Claim: v1alpha1.BackupClaim{Namespace: "shop", Name: "data"}}}
 }
 
@@ -169,6 +170,7 @@ func (k *keeper) testBase() {
 	}
 	for i, distrust := range []func(*mover.Upload){
 		func(t *mover.Upload) { t.Full = true },
+		func(t *mover.Upload) { t.Bases = []string{"unknown"} }, // the points are of a clone of the cluster
 		func(t *mover.Upload) { t.Origin.Epoch, t.LostEpoch = 2, 2 },
 		func(t *mover.Upload) { t.Origin.Epoch, t.VolumeUID = 2, "other" },
 	} {
@@ -179,7 +181,7 @@ func (k *keeper) testBase() {
 			k.Errorf("case %d sends what the bucket has: %+v", i, found)
 		}
 	}
-	k.write(3<<20, 8<<10)
+	k.write(7<<19, 8<<10)
 	k.upload(k.cut(movertest.Snapshot{NoList: true}))
 
 	other := k.cut(movertest.Snapshot{})
@@ -222,10 +224,15 @@ func (k *keeper) testDeletion() {
 	if k.run(mover.CommandDescribe, point, nil, mover.ReasonNotFound); !maintain(mover.Maintain{Delete: []string{"p1"}}) {
 		k.Error("a series that does not exist is not settled")
 	}
-	k.upload(k.cut(movertest.Snapshot{Written: k.write(0, 1<<20)}))
+	upload := k.cut(movertest.Snapshot{Written: k.write(0, 1<<20)})
+	k.upload(upload)
+	k.run(mover.CommandUpload, mover.Upload{Series: "s", Point: "p1"}, nil, "")
 	if maintain(mover.Maintain{Delete: []string{"p1"}, Final: true}) {
 		k.Error("settled before keepDeleted has passed")
 	}
+	// A restored Backup object must not become ready with a point that is about to expire.
+	k.run(mover.CommandUpload, upload, nil, mover.ReasonNotFound)
+	k.run(mover.CommandUpload, mover.Upload{Series: "s", Point: "p1"}, nil, mover.ReasonNotFound)
 	k.store.KeepDeleted = "0"
 	if maintain(mover.Maintain{Hold: true, Final: true}) {
 		k.Error("settled during a restore")

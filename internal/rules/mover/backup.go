@@ -29,7 +29,8 @@ type Describe struct {
 	Member string `json:"member,omitempty"`
 }
 
-// Upload adds a snapshot to a series. It succeeds at once if the series has the point.
+// Upload adds a snapshot to a series. It succeeds at once if the series has the point, and fails
+// with ReasonNotFound if that is deleted.
 type Upload struct {
 	Series string `json:"series"`
 	Point  string `json:"point"`
@@ -43,6 +44,10 @@ type Upload struct {
 	TakenAt   time.Time      `json:"takenAt"`
 	Group     string         `json:"group,omitempty"`
 	GroupSize int32          `json:"groupSize,omitempty"`
+	// Bases are the earlier points that this cluster has taken. Only changes since one of them are
+	// listed: after the whole cluster was cloned or set back, the series can have points of another
+	// history, with the same UID and lower numbers.
+	Bases []string `json:"bases,omitempty"`
 }
 
 // Progress counts the bytes of an upload.

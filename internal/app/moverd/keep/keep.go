@@ -43,27 +43,28 @@ func Describe(ctx context.Context, env *task.Env) (any, error) {
 	if err := env.DecodeTask(&t); err != nil {
 		return nil, err
 	}
-	return describe(ctx, env, t)
-}
-
-func describe(ctx context.Context, env *task.Env, t mover.Describe) (any, error) {
-	s, err := env.OpenSeries(t.Series)
+	point, err := findPoint(ctx, env, t.Series, t.Point)
 	if err != nil {
 		return nil, err
 	}
-	state, err := s.State(ctx)
-	if err != nil {
-		return nil, err
-	}
-	point, _ := state.Point(t.Point)
 	member, found := point.Member(t.Member)
-	switch {
-	case !found && len(point.Members) > 1:
-		return nil, fmt.Errorf("%w: point %s has %d volumes; end the ID with the name of one, as kubectl cask backups shows it", series.ErrNoPoint, t.Point, len(point.Members))
-	case !found:
-		return nil, fmt.Errorf("%w in series %s: it may have expired; see kubectl cask backups", series.ErrNoPoint, t.Series)
+	if !found {
+		return nil, fmt.Errorf("%w: the ID names none of the %d volumes of point %s; see kubectl cask backups", series.ErrNoPoint, len(point.Members), t.Point)
 	}
 	return described(point, member), nil
+}
+
+func findPoint(ctx context.Context, env *task.Env, seriesName, name string) (series.Point, error) {
+	s, err := env.OpenSeries(seriesName)
+	if err != nil {
+		return series.Point{}, err
+	}
+	state, err := s.State(ctx)
+	point, found := state.Point(name)
+	if err == nil && !found {
+		err = fmt.Errorf("%w in series %s: it may have expired; see kubectl cask backups", series.ErrNoPoint, seriesName)
+	}
+	return point, err
 }
 
 func described(p series.Point, m series.Member) mover.Described {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -31,12 +32,26 @@ func Upload(ctx context.Context, env *task.Env) (any, error) {
 	if err := env.DecodeTask(&t); err != nil {
 		return nil, err
 	}
+	point, err := write(ctx, env, t)
+	if err != nil {
+		return nil, err
+	}
+	if !point.Deleted.IsZero() {
+		return nil, fmt.Errorf("%w: point %s of series %s is deleted; delete this backup, and take another one", series.ErrNoPoint, t.Point, t.Series)
+	}
+	env.Log.Info("the backup is stored", "series", t.Series, "point", t.Point, "read", point.Stats.Read, "sent", point.Stats.Uploaded)
+	member, _ := point.Member("")
+	return described(point, member), nil
+}
+
+// write returns the point as it is if the series has it. Without an address it only looks for that.
+func write(ctx context.Context, env *task.Env, t mover.Upload) (series.Point, error) {
 	if t.Address == "" {
-		return describe(ctx, env, mover.Describe{Series: t.Series, Point: t.Point})
+		return findPoint(ctx, env, t.Series, t.Point)
 	}
 	s, err := env.OpenSeries(t.Series)
 	if err != nil {
-		return nil, err
+		return series.Point{}, err
 	}
 	from := &snapshot{task: t, env: env, reader: snapshotio.NewReader(snapshotio.Options{Address: t.Address, Volume: t.Origin.Volume,
 		Seq: history.Seq(t.Origin.Seq), Keys: env.SourceKeys(t.Origin.Volume), Log: env.Log})}
@@ -49,15 +64,10 @@ func Upload(ctx context.Context, env *task.Env) (any, error) {
 		request.Notes = map[string]string{access.NoteGroup: t.Group, access.NoteGroupSize: fmt.Sprint(t.GroupSize)}
 	}
 	point, err := s.Write(snapshotio.InBackground(ctx), request)
-	if err != nil {
-		return nil, explainKey(err)
+	if member, _ := point.Member(""); err == nil && member.Snapshot != request.Members[0].Snapshot {
+		err = fmt.Errorf("series %s already has a point %s of another snapshot; delete this backup, and take another one", t.Series, t.Point)
 	}
-	member, _ := point.Member("")
-	if member.Snapshot != request.Members[0].Snapshot {
-		return nil, fmt.Errorf("series %s already has a point %s of another snapshot; delete this backup, and take another one", t.Series, t.Point)
-	}
-	env.Log.Info("the backup is stored", "series", t.Series, "point", t.Point, "read", point.Stats.Read, "sent", point.Stats.Uploaded)
-	return described(point, member), nil
+	return point, explainKey(err)
 }
 
 // snapshot is the source of an upload.
@@ -100,13 +110,18 @@ func (s *snapshot) listAllocated(ctx context.Context, from uint64) (block.Set, u
 }
 
 // changedSince returns no list unless the point is an earlier state of the same history.
-func (s *snapshot) changedSince(_ series.Point, base series.Member) series.Lister {
+func (s *snapshot) changedSince(point series.Point, base series.Member) series.Lister {
+	if s.task.Full || !slices.Contains(s.task.Bases, point.Name) {
+		return nil
+	}
 	was, now := base.Snapshot, backups.Place{Epoch: s.task.Origin.Epoch, Seq: s.task.Origin.Seq}
-	if s.task.Full || was.UID != s.task.VolumeUID || !(backups.Place{Epoch: int64(was.Epoch), Seq: int64(was.Seq)}).IsBaseOf(now, s.task.LostEpoch) {
+	if was.UID != s.task.VolumeUID || !(backups.Place{Epoch: int64(was.Epoch), Seq: int64(was.Seq)}).IsBaseOf(now, s.task.LostEpoch) {
 		return nil
 	}
 	span := store.Span{Since: history.Seq(was.Seq), Snapshot: history.Seq(now.Seq)}
-	return func(ctx context.Context, from uint64) (block.Set, uint64, error) { return s.listChanged(ctx, span, from) }
+	return func(ctx context.Context, from uint64) (block.Set, uint64, error) {
+		return s.listChanged(ctx, span, from)
+	}
 }
 
 // listChanged calls all the rest changed if a volume that can be read makes no list. That costs

@@ -126,7 +126,7 @@ func (p *pass) backupOf(uid types.UID) *v1alpha1.Backup {
 // storeTrouble says why the store takes no backups.
 func (p *pass) storeTrouble() trouble {
 	if p.store == nil {
-		return storeMissing(p.key.store)
+		return trouble{reasonStoreMissing, "BackupStore " + p.key.store + " does not exist; create it again"}
 	}
 	switch c := meta.FindStatusCondition(p.store.Status.Conditions, v1alpha1.ConditionReady); {
 	case c == nil || c.Status == metav1.ConditionUnknown || c.ObservedGeneration != p.store.Generation:

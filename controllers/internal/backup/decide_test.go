@@ -12,9 +12,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/movers"
+	"github.com/cask-storage/cask/controllers/internal/scheme"
 	"github.com/cask-storage/cask/internal/rules/mover"
 	"github.com/cask-storage/cask/internal/sys/seedtest"
 )
@@ -213,6 +215,30 @@ func TestMaintenance(t *testing.T) {
 			t.Errorf("mounted: %v", mounted)
 		}
 	})
+}
+
+func TestRestoreThroughAnotherStoreIsSeen(t *testing.T) {
+	v := &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-2"}, Spec: v1alpha1.VolumeSpec{Source: &v1alpha1.VolumeSource{Snapshot: "backup:again/pvc-1-u/b1"}}}
+	c := fake.NewClientBuilder().WithScheme(scheme.New()).WithObjects(v).WithIndex(v, indexSeries, seriesOf).
+		WithIndex(&v1alpha1.Backup{}, indexSeries, seriesOf).WithIndex(&v1alpha1.Snapshot{}, indexSeries, seriesOf).Build()
+	r := seriesReconciler{Setup: Setup{Client: c, API: c}}
+	if s, err := r.gather(t.Context(), newWorld(t).key); err != nil || !slices.Equal(s.restoring, []string{"b1"}) {
+		t.Errorf("volumes read from %q: %v", s.restoring, err)
+	}
+}
+
+func TestOnlyPointsOfThisClusterAreBases(t *testing.T) {
+	w := newWorld(t)
+	for range 10 {
+		w.cut()
+	}
+	w.live(time.Hour, w.succeed)
+	w.cut()
+	w.cut()
+	w.settle()
+	if got := w.mover.Task.(mover.Upload).Bases; fmt.Sprint(got) != "[b3 b4 b5 b6 b7 b8 b9 b10]" {
+		t.Errorf("bases of b11: %v", got)
+	}
 }
 
 func TestUninstallAndDeletedStoreLeaveTheBucketAlone(t *testing.T) {

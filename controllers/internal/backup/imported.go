@@ -42,6 +42,10 @@ type importPlan struct {
 func decideImport(s importState) importPlan {
 	b, r := s.backup.DeepCopy(), runOf(s.pod)
 	p := importPlan{backup: b}
+	if s.store == nil || s.store.CreationTimestamp.After(b.CreationTimestamp.Time) { // a new store may have another bucket
+		p.delete = true
+		return p
+	}
 	if r.counts() && b.Pending() {
 		recordImport(b, r)
 	}
@@ -55,8 +59,6 @@ func decideImport(s importState) importPlan {
 			setNotReady(b, trouble{reasonMoverWaits, why})
 		}
 	case !b.Pending():
-	case s.store == nil:
-		setNotReady(b, storeMissing(b.Spec.Store))
 	case s.refused != nil:
 		setNotReady(b, trouble{reasonMoverWaits, s.refused.Error()})
 	default:

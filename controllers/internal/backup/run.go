@@ -148,7 +148,3 @@ func setFalse(conditions *[]metav1.Condition, typ string, t trouble) {
 func setNotReady(b *v1alpha1.Backup, t trouble) {
 	setFalse(&b.Status.Conditions, v1alpha1.ConditionReady, t)
 }
-
-func storeMissing(name string) trouble {
-	return trouble{reasonStoreMissing, "BackupStore " + name + " does not exist; create it again"}
-}

@@ -77,8 +77,8 @@ func (r *seriesReconciler) gather(ctx context.Context, key seriesKey) (s state, 
 	var all v1alpha1.BackupList
 	var snapshots v1alpha1.SnapshotList
 	var restores v1alpha1.VolumeList
-	for _, list := range []client.ObjectList{&all, &snapshots, &restores} {
-		if err := r.Client.List(ctx, list, client.MatchingFields{indexSeries: key.String()}, client.UnsafeDisableDeepCopy); err != nil {
+	for list, value := range map[client.ObjectList]string{&all: key.String(), &snapshots: key.String(), &restores: key.series} {
+		if err := r.Client.List(ctx, list, client.MatchingFields{indexSeries: value}, client.UnsafeDisableDeepCopy); err != nil {
 			return s, err
 		}
 	}

@@ -38,7 +38,7 @@ type Setup struct {
 
 // The indexes of the cache.
 const (
-	indexSeries = "backup-series" // of Backups and Snapshots: their seriesKey; of Volumes: the one they restore from
+	indexSeries = "backup-series" // of Backups and Snapshots: their seriesKey; of Volumes: the series they restore from, through any store
 	indexStore  = "backup-store"  // of Backups; of pods that probe, upload or maintain
 	indexSource = "backup-source" // of Snapshots for backups: their volume
 )
@@ -94,7 +94,7 @@ func seriesOf(o client.Object) []string {
 	case *v1alpha1.Volume:
 		if text := o.RestoresFrom(); text != "" {
 			id, _ := backups.ParseID(text) // a wrong ID names no series
-			return []string{seriesKey{id.Store, id.Series}.String()}
+			return []string{id.Series}
 		}
 	}
 	return nil

@@ -77,7 +77,8 @@ func TestDecideImport(t *testing.T) {
 	}{
 		"new":             {func(*importState) {}, "Queued start=true remove=false", false},
 		"read-only store": {func(s *importState) { s.store.Status.Conditions[0].Status = metav1.ConditionFalse }, "Queued start=true remove=false", false},
-		"no store":        {func(s *importState) { s.store = nil }, "StoreMissing start=false remove=false", false},
+		"no store":        {func(s *importState) { s.store = nil }, "start=false remove=false", true},
+		"a newer store":   {func(s *importState) { s.store.CreationTimestamp.Time = s.now.Add(time.Second) }, "start=false remove=false", true},
 		"found":           {ended(task.ReportOf(mover.Described{Size: 1 << 20}, nil)), "Stored start=false remove=true", false},
 		"no size":         {ended(mover.Report{}), "MoverFailed start=false remove=true", false},
 		"store is away":   {ended(mover.Report{Reason: mover.ReasonUnavailable}), "StoreUnavailable start=false remove=true", false},

@@ -223,8 +223,17 @@ func (s *server) restoreBehindFirewall(t *testing.T, b *leftBucket, store *v1alp
 			Claim: v1alpha1.BackupClaim{Namespace: "shop", Name: "single", StorageClass: "cask"}}}}
 	must(t, s.Create(t.Context(), own))
 	meta.SetStatusCondition(&own.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonStored})
+	own.Status.LostBytes = 8192
 	must(t, s.Status().Update(t.Context(), own))
-	commandSays(t, s.admin, "restore backup:vault/one/p", "claim shop/single is created")
+	commandSays(t, s.admin, "restore backup:vault/one/p", "claim shop/single is created", "known to be damaged")
+
+	// The other member of this group has no Backup object any more.
+	half := &v1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Name: "half", Labels: map[string]string{v1alpha1.LabelStore: "vault", v1alpha1.LabelGroup: "h"}}, Spec: own.Spec}
+	half.Spec.Series, half.Spec.Source.Claim.Name, half.Spec.Source.GroupSize = "half", "half", 2
+	must(t, s.Create(t.Context(), half))
+	half.Status = own.Status
+	must(t, s.Status().Update(t.Context(), half))
+	commandSays(t, s.admin, "restore backup:vault/half/p --endpoint "+b.config.Endpoint, "error", "1 of the 2")
 }
 
 // wantRestored follows each claim to its backup. There must be no other snapshot objects.

@@ -197,7 +197,11 @@ func FindInCluster(ctx context.Context, c client.Reader, id backups.ID) ([]Backu
 			return nil, nil
 		}
 		from := b.Spec.Source
-		found = append(found, Backup{ID: backups.IDOf(&b).String(), Claim: from.Claim, Size: uint64(from.Size.Value()), TakenAt: from.TakenAt.Time, Group: group}) //nolint:gosec // a volume's size
+		found = append(found, Backup{ID: backups.IDOf(&b).String(), Claim: from.Claim, Size: uint64(from.Size.Value()), //nolint:gosec // a volume's size
+			TakenAt: from.TakenAt.Time, Group: group, Damaged: b.Damaged() || b.Status.LostBytes > 0})
+	}
+	if len(found) < int(own[i].Spec.Source.GroupSize) {
+		return nil, nil
 	}
 	return found, nil
 }

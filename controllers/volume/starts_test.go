@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
 func TestNewVolumesStartInTurns(t *testing.T) {
@@ -59,4 +60,34 @@ func TestIncompleteVolumeTakesATurn(t *testing.T) {
 	l.readTurns(b.s)
 	b.s.Now, b.settings.StartsPerNode = time.Now(), 1
 	b.wantPlaced(0, v1alpha1.ReasonQueued, "")
+}
+
+// A restore starts its mover only in its turn, and gives the turn back without waiting for its backup.
+func TestRestoreStartsInItsTurn(t *testing.T) {
+	other, b := newBench(t), newBench(t)
+	other.settle()
+	var l ledger
+	l.record(other.s.Volume)
+	l.readTurns(b.s)
+	b.s.Now, b.settings.StartsPerNode = time.Now(), 1
+	b.s.Volume.Spec.Source = &v1alpha1.VolumeSource{Snapshot: "backup:vault/old/point", Size: b.s.Volume.Spec.Size}
+	b.settle()
+	if why := whyUnplaced(b.s.Volume); why != "SourceMissing" {
+		t.Errorf("without its store: %s", why)
+	}
+	b.s.Source.Store = &v1alpha1.BackupStore{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
+	b.settle()
+	if why := whyUnplaced(b.s.Volume); why != v1alpha1.ReasonQueued || len(b.s.Deployments)+len(b.s.Services) > 0 {
+		t.Errorf("%s, with %d Deployments and %d Services", why, len(b.s.Deployments), len(b.s.Services))
+	}
+	new(ledger).readTurns(b.s)
+	b.settle()
+	_, hasMover := b.s.Deployments[resources.RestoreName(b.s.Volume.Name)]
+	if _, starts := startedAt(b.s.Volume); !starts || !hasMover || b.s.Volume.Status.Source.Address == "" {
+		t.Errorf("in its turn: %+v", b.s.Volume.Status)
+	}
+	b.serve()
+	if _, starts := startedAt(b.s.Volume); starts {
+		t.Error("it serves, and keeps its turn")
+	}
 }

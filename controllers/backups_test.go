@@ -45,7 +45,7 @@ func newBackupWorld(t *testing.T) *backupWorld {
 	w := &backupWorld{world: newWorld(t), data: make([]byte, backedUpSize)}
 	w.node("node1", true)
 	w.must(w.c.Create(t.Context(), &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"},
-		Spec: v1alpha1.VolumeSpec{Size: resource.MustParse("1Mi"), Replicas: 1, Claim: "shop/data"}}))
+		Spec: v1alpha1.VolumeSpec{Size: resource.MustParse("1Mi"), Replicas: 1}}))
 	w.condition("pvc-1", v1alpha1.ConditionPlaced, "NoPoolMatches") // so it is new, and no pool is searched for it
 	w.pool("default", "node1")
 	w.deployments(2)
@@ -140,7 +140,8 @@ func (w *backupWorld) awaitReady(o client.Object, conditions *[]metav1.Condition
 func (w *backupWorld) backUp(name string, ready bool) (answer *csi.Snapshot) {
 	w.Helper()
 	w.await("backup "+name, func() string {
-		r, err := w.csi.CreateSnapshot(w.Context(), &csi.CreateSnapshotRequest{Name: name, SourceVolumeId: "pvc-1", Parameters: map[string]string{"store": "vault"}})
+		r, err := w.csi.CreateSnapshot(w.Context(), &csi.CreateSnapshotRequest{Name: name, SourceVolumeId: "pvc-1",
+			Parameters: map[string]string{"store": "vault", "csi.storage.k8s.io/volumesnapshot/namespace": "shop"}})
 		if answer = r.GetSnapshot(); err != nil || answer.GetReadyToUse() != ready {
 			return fmt.Sprint(answer, err)
 		}

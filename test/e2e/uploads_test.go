@@ -80,7 +80,8 @@ func TestBackupWaitsForItsStore(t *testing.T) {
 	sh(t, ns, "restored", "grep kept /data/f")
 }
 
-// TestGroupOfBackups: a policy backs up two claims at one instant. Each member can be restored.
+// TestGroupOfBackups: a policy backs up two claims at one instant. A member can be restored by its
+// VolumeSnapshot, and all by the ID of one.
 func TestGroupOfBackups(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -97,9 +98,23 @@ func TestGroupOfBackups(t *testing.T) {
 
 	members := fmt.Sprintf(`{range .items[?(@.status.volumeGroupSnapshotName=="%s")]}{.spec.source.persistentVolumeClaimName}={.metadata.name} {end}`, group)
 	awaitWords(t, time.Minute, query{kind: "VolumeSnapshot", ns: ns}, members, "data=", "log=")
-	for member := range strings.FieldsSeq(getField(t, query{kind: "VolumeSnapshot", ns: ns}, members)) {
-		claim, name, _ := strings.Cut(member, "=")
-		using(t, ns, "of-"+claim, "", pvc{name: "of-" + claim, source: fromSnapshot(name)})
-		sh(t, ns, "of-"+claim, "grep "+claim+" /data/f")
+	_, rest, _ := strings.Cut(getField(t, query{kind: "VolumeSnapshot", ns: ns}, members), "log=")
+	ofLog := strings.Fields(rest)[0]
+	using(t, ns, "one", "", pvc{name: "one", source: fromSnapshot(ofLog)})
+	sh(t, ns, "one", "grep log /data/f")
+
+	out, err := cask("restore", handle(t, ns, ofLog), "--suffix=-2")
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
+	for _, claim := range []string{"one", "data-2", "log-2"} {
+		awaitField(t, 3*time.Minute, theClaim(ns, claim), "{.status.phase}", "Bound")
+		status(t, time.Minute, getField(t, theClaim(ns, claim), "{.spec.volumeName}"), "{.status.source.copied}", "true")
+	}
+	words := strings.Fields(out) // the last is the label of the other objects, which are no members of the group
+	kubectl(t, "delete", "volumesnapshots,volumesnapshotcontents", "-A", "--timeout=1m", "-l", words[len(words)-1])
+
+	// The policy may have begun another group, which can be deleted only while its class exists.
+	kubectl(t, "-n", ns, "delete", "volumegroupsnapshots", "--all", "--timeout=3m")
+	awaitGone(t, deletion, query{kind: "Backup", labels: v1alpha1.LabelStore + "=" + store.name})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/movers"
+	"github.com/cask-storage/cask/internal/rules/backups"
 	"github.com/cask-storage/cask/internal/rules/proof"
 	"github.com/cask-storage/cask/internal/rules/settings"
 )
@@ -30,6 +31,7 @@ type state struct {
 	pod      *corev1.Pod
 	busy     bool // the cluster has enough movers that verify
 
+	namespace      string    // that the store must allow; empty: the series has Backups, which it has allowed
 	unreadableAt   time.Time // when the last drill began that could not read a backup of the series
 	withPrivateKey bool      // the cluster's own key may not open the index
 	recheck        bool      // there are points that may build on known damage
@@ -86,18 +88,18 @@ func decide(s state) plan {
 // shares is the number of movers in a round.
 func (p *pass) shares() int64 { return min(int64((p.every+day-1)/day), proof.Whole) }
 
-// scheduled returns how much of the round should be done by now, and when more will be.
-func (p *pass) scheduled() (permille int32, next time.Time) {
+// scheduled returns how much of the round should be done at a time, and when more will be.
+func (p *pass) scheduled(at time.Time) (permille int32, next time.Time) {
 	if p.every == 0 {
 		return 0, time.Time{}
 	}
 	step := p.every / time.Duration(p.shares())
-	passed := max(0, min(int64(p.now.Sub(p.next.RoundStartedAt.Time)/step), p.shares()))
+	passed := max(0, min(int64(at.Sub(p.next.RoundStartedAt.Time)/step), p.shares()))
 	return int32(passed * proof.Whole / p.shares()), p.next.RoundStartedAt.Add(time.Duration(passed+1) * step)
 }
 
 func (p *pass) startIfDue() {
-	due, next := p.scheduled()
+	due, next := p.scheduled(p.now)
 	share := due - p.next.Permille
 	requested := p.request != "" && p.request != p.next.Request
 	suspect := !p.unreadableAt.IsZero() && (p.next.CoveredAt == nil || p.next.CoveredAt.Time.Before(p.unreadableAt))
@@ -111,6 +113,8 @@ func (p *pass) startIfDue() {
 		p.wakeAt(next)
 	case p.store == nil:
 		p.next.Problem = "the BackupStore does not exist"
+	case p.namespace != "" && backups.CheckNamespace(p.store, p.namespace) != nil:
+		p.next.Problem = "the BackupStore does not allow the namespace"
 	case p.next.RetryAt != nil && p.now.Before(p.next.RetryAt.Time):
 		p.wakeAt(p.next.RetryAt.Time)
 	case p.busy:
@@ -171,12 +175,13 @@ func (p *pass) recordSuccess(task proof.VerifyTask) {
 	p.finding.complete = true
 	began := startOf(p.pod)
 	p.next.Mover, p.next.ReadAt, p.next.Problem, p.next.RetryAt = string(p.pod.UID), &began, "", nil
+	// Only what was due counts. Parts that were read early would wait longer than a period for the next round.
+	due, _ := p.scheduled(began.Time)
+	p.next.Permille += min(task.Permille, max(0, due-p.next.Permille))
 	if task.Permille >= proof.Whole {
-		p.next.RoundStartedAt, p.next.Request = began, p.pod.Annotations[annotationRequest]
-	} else if began.Before(&p.next.RoundStartedAt) { // the progress was lost or reset while it ran
-		p.next.RoundStartedAt = began
+		p.next.RoundStartedAt, p.next.Permille, p.next.Request = began, proof.Whole, p.pod.Annotations[annotationRequest]
 	}
-	if p.next.Permille += task.Permille; p.next.Permille >= proof.Whole {
+	if p.next.Permille >= proof.Whole {
 		p.next.CoveredAt = p.next.RoundStartedAt.DeepCopy()
 		p.next.RoundStartedAt, p.next.Permille = began, 0
 	}

@@ -221,8 +221,7 @@ func TestHealing(t *testing.T) {
 	}
 }
 
-// TestRandom: whatever has happened, the round after the present one reads everything
-// and names all damage.
+// TestRandom: whatever has happened, one period reads everything and names all damage.
 func TestRandom(t *testing.T) {
 	seed := seedtest.Choose(t)
 	for round := range uint64(50) {
@@ -234,7 +233,7 @@ func TestRandom(t *testing.T) {
 			w.away, w.store.Spec.VerifyEvery = false, "7d"
 			w.run(2 * time.Hour)
 			began := w.now
-			w.run(2*7*day + 2*time.Hour)
+			w.run(7*day + 2*time.Hour)
 			if i := slices.IndexFunc(w.readAt[:], func(t time.Time) bool { return t.Before(began) }); i >= 0 {
 				t.Errorf("part %d was not read: %+v", i, w.progress())
 			}

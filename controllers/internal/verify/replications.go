@@ -95,7 +95,7 @@ func isDamaged(o *v1alpha1.Replication) bool {
 // readReplication names no points: they come and go while a mover runs. After a promotion the
 // series is one that another cluster has begun, so this cluster's key may not fit. Pure.
 func readReplication(o *v1alpha1.Replication, now time.Time) state {
-	s := state{now: now, series: orders.SeriesOf(o.Origin()), progress: o.Status.Verification, withPrivateKey: true}
+	s := state{now: now, series: orders.SeriesOf(o.Origin()), progress: o.Status.Verification, namespace: o.Namespace, withPrivateKey: true}
 	s.recheck = isDamaged(o) && (s.progress == nil || s.progress.ReadAt == nil || now.Sub(s.progress.ReadAt.Time) >= recheckInterval)
 	return s
 }

@@ -18,6 +18,7 @@ import (
 // TestReplication: damage is looked at each hour, until its points have expired.
 func TestReplication(t *testing.T) {
 	now, o, store := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC), new(v1alpha1.Replication), new(v1alpha1.BackupStore)
+	o.Namespace, store.Spec.Namespaces = "shop", []string{"shop"}
 	for i, c := range []struct {
 		after         time.Duration
 		share         int32
@@ -39,5 +40,17 @@ func TestReplication(t *testing.T) {
 		if markReplication(&o.Status, todo); share != c.share || isDamaged(o) != c.damaged {
 			t.Fatalf("step %d: share %d, %+v", i, share, o.Status.Conditions)
 		}
+	}
+}
+
+// The owner of a namespace can name any store in a Replication that has published before.
+func TestReplicationNeedsItsStore(t *testing.T) {
+	now, o := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC), new(v1alpha1.Replication)
+	o.Namespace = "shop"
+	markReplication(&o.Status, decide(readReplication(o, now)))
+	s := readReplication(o, now.Add(day))
+	s.store = &v1alpha1.BackupStore{Spec: v1alpha1.BackupStoreSpec{Namespaces: []string{"other"}}}
+	if todo := decide(s); todo.start != nil || todo.progress.Problem == "" {
+		t.Errorf("%+v", todo)
 	}
 }

@@ -34,7 +34,7 @@ func verify(ctx context.Context, s *series.Series, t proof.VerifyTask) (proof.Ve
 	state, err := s.State(ctx)
 	if errors.Is(err, series.ErrNoSeries) || errors.Is(err, series.ErrDamaged) {
 		result := describe(t, state, series.Report{})
-		result.Detail = err.Error()
+		result.DamagedPoints, result.Detail = max(1, result.DamagedPoints), err.Error() // the task of a Replication names none
 		return result, nil
 	}
 	if err != nil {

@@ -123,6 +123,10 @@ func TestVerify(t *testing.T) {
 		s.must(s.bucket.Delete(t.Context(), key))
 	}
 	s.expectDamage(1, []string{"healed"}, "", "healed")
+	var result proof.Verification // a Replication names no points
+	if s.run(prove.Verify, proof.VerifyTask{Series: "v", Permille: 1}, &result); result.DamagedPoints == 0 {
+		t.Errorf("a series that is gone: %+v", result)
+	}
 	s.writeSecret(mover.CredentialsDir, v1alpha1.KeySecretAccessKey, "outdated")
 	s.expectDamage(1, []string{"healed"}, mover.ReasonDenied)
 }

@@ -4287,6 +4287,7 @@ rules:
   - cask.storage
   resources:
   - storagepools
+  - replications
   verbs:
   - list
 - apiGroups:

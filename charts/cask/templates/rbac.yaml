@@ -74,7 +74,7 @@ rules:
     resources: [backupstores]
     verbs: [get]
   - apiGroups: [cask.storage]
-    resources: [storagepools]
+    resources: [storagepools, replications]
     verbs: [list]
   # csi-provisioner, csi-attacher and csi-resizer.
   - apiGroups: [""]

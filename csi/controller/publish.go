@@ -85,6 +85,9 @@ func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.V
 	if err := attachable(v, want.Node); err != nil {
 		return err
 	}
+	if err := s.checkNotForStandby(ctx, v); err != nil {
+		return err
+	}
 	want.ID = rand.Text()
 	v.Spec.Attachment = &want
 	usedBy(v, want.ID)

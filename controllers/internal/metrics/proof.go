@@ -24,7 +24,7 @@ var (
 	descNewestDamaged = prometheus.NewDesc("cask_backup_newest_damaged", "1 while the claim's newest backup is damaged.", ofStoredClaim, nil)
 	descVerified      = prometheus.NewDesc("cask_backup_verified_seconds", "When the last complete round of verification began, Unix time.", ofStoredClaim, nil)
 	descVerifyDue     = prometheus.NewDesc("cask_backup_verification_due_seconds", "When the present round of verification should be complete, Unix time.", ofStoredClaim, nil)
-	descPointsDamaged = prometheus.NewDesc("cask_replication_damaged", "1 while stored points of the Replication are damaged.", []string{"replication", "claim_namespace"}, nil)
+	descPointsDamaged = prometheus.NewDesc("cask_replication_damaged", "1 while stored points of the Replication are damaged.", ofReplication, nil)
 
 	descPolicyProblem = prometheus.NewDesc("cask_protection_problem", "1 for each condition of a policy that is False.", []string{"policy", "claim_namespace", "condition", "reason"}, nil)
 	descNext          = prometheus.NewDesc("cask_protection_next_seconds", "When the claim's next snapshot is due, Unix time. Absent while a known cause delays it.", ofClaim, nil)

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,16 +13,14 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
-func describeReplication(name, help string, more ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, append([]string{"replication", "claim_namespace"}, more...), nil)
-}
-
 var (
-	descReplicationPhase    = describeReplication("cask_replication_phase", "1 for the phase that the Replication is in, 0 for the others.", "phase")
-	descReplicationReady    = describeReplication("cask_replication_ready", "1 while the Replication publishes or applies each point.")
-	descReplicationInterval = describeReplication("cask_replication_interval_seconds", "Time from one point to the next, as the spec asks for it.")
-	descReplicationLag      = describeReplication("cask_replication_lag_seconds", "Age of the newest point that this site has published or applied; 0 while the primary is idle.")
-	descReplicationPoint    = describeReplication("cask_replication_point_timestamp_seconds", "Time of the newest point in the store or at this site, Unix time.", "place")
+	ofReplication = []string{"replication", "claim_namespace"}
+
+	descReplicationPhase    = prometheus.NewDesc("cask_replication_phase", "1 for the phase that the Replication is in, 0 for the others.", slices.Concat(ofReplication, []string{"phase"}), nil)
+	descReplicationReady    = prometheus.NewDesc("cask_replication_ready", "1 while the Replication publishes or applies each point.", ofReplication, nil)
+	descReplicationInterval = prometheus.NewDesc("cask_replication_interval_seconds", "Time from one point to the next, as the spec asks for it.", ofReplication, nil)
+	descReplicationLag      = prometheus.NewDesc("cask_replication_lag_seconds", "Age of the newest point that this site has published or applied; 0 while the primary is idle.", ofReplication, nil)
+	descReplicationPoint    = prometheus.NewDesc("cask_replication_point_timestamp_seconds", "Time of the newest point in the store or at this site, Unix time.", slices.Concat(ofReplication, []string{"place"}), nil)
 )
 
 func init() {

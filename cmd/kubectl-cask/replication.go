@@ -29,7 +29,7 @@ func promoteCommand(cl *cluster) *cobra.Command {
 	c := &cobra.Command{Use: "promote" + replicationArgument, Args: cobra.ExactArgs(1), Short: "Make this site the primary of a Replication"}
 	var o requests.Promotion
 	c.Flags().BoolVar(&o.Force, "force", false, "although the primary was not demoted; shows the age of the data, and asks")
-	c.Flags().BoolVar(&o.Local, "local", false, "with --force: use the point that this site has, and do not wait for the store")
+	c.Flags().BoolVar(&o.Local, "local", false, "with --force: use the data that this site has, because the store is lost")
 	c.Flags().Bool("yes", false, "do not ask")
 	return cl.asking(c, func(ctx context.Context, w client.Client, args []string) error {
 		if o.Local && !o.Force {

@@ -106,7 +106,7 @@ func (p *pass) checkPromotion(t *v1alpha1.ReplicationTakeover) (refused string) 
 	case t.Local:
 		return ""
 	case p.head == nil, standby && !p.mayFollow():
-		return p.ready.Message + "; promote --force uses the data of this site"
+		return p.ready.Message + "; promote --force --local uses the data of this site"
 	case p.head.Owner == "":
 		return "the store has no series any more; try again"
 	case p.owns():

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type realSite struct {
 	requests.Site
 	proxy *s3test.Proxy
 	said  []string
+	// returns ends an outage of the store when a command waits for it.
+	returns bool
 }
 
 // data is what the claims of a site should have.
@@ -70,6 +73,9 @@ func (c *cluster) addSite(namespace string, config bucket.Config, identity *age.
 		Say: func(format string, args ...any) {
 			s.said = append(s.said, fmt.Sprintf(format, args...))
 			c.t.Logf(namespace+": "+format, args...)
+			if s.returns && strings.HasPrefix(format, "waiting for the store") {
+				s.reconnect()
+			}
 		}}
 	config = s.proxy.Config
 	secret := func(name string, values map[string]string) *corev1.Secret {
@@ -324,6 +330,10 @@ func TestWholePath(t *testing.T) {
 
 	a.change(d, rng, 20)
 	b.awaitPoint(a.publish())
+	b.cutOff() // briefly: the promotion must get the next point all the same
+	b.returns = true
+	a.change(d, rng, 20)
+	a.publish()
 	a.cutOff()
 	lost := d.clone()
 	a.change(lost, rng, 30)
@@ -424,7 +434,12 @@ func TestWholePathWithFaults(t *testing.T) {
 	})
 	b.replicate(v1alpha1.RolePrimary)
 	b.awaitReason("AccessDenied")
-	b.must(b.Promote(ctx, requests.Promotion{Force: true}))
+	brief, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if err := b.Promote(brief, requests.Promotion{Force: true}); err == nil || !strings.Contains(err.Error(), "--local") || b.read().Status.Answer != nil {
+		t.Fatalf("a promotion without the store: %v", err)
+	}
+	b.must(b.Promote(ctx, requests.Promotion{Force: true, Local: true}))
 	if b.expect(whole); !strings.Contains(strings.Join(b.said, "\n"), "nothing stops the old primary") {
 		t.Errorf("the promotion has said: %q", b.said)
 	}

@@ -24,6 +24,8 @@ const (
 	requestLasts = 5 * time.Minute
 	// newsWithin is how long a site may take to see what another one has stored.
 	newsWithin = 5 * time.Second
+	// storeWithin is how long a forced promotion waits for a store that does not answer.
+	storeWithin = 30 * time.Second
 	// measuredWithin is how long a resync waits for the sizes that it shows.
 	measuredWithin = 30 * time.Second
 )
@@ -40,7 +42,7 @@ type Site struct {
 // Promotion has the options of Promote.
 type Promotion struct {
 	Force bool // the primary need not have been demoted
-	Local bool // use the data of this site, even if the store answers
+	Local bool // use the data of this site, and do not ask the store
 }
 
 func (s Site) get(ctx context.Context) (*v1alpha1.Replication, error) {
@@ -145,7 +147,12 @@ func (s Site) Promote(ctx context.Context, o Promotion) error {
 	case serves:
 		q.Force = false
 	case o.Force:
-		q.Local = o.Local || !canUseStore(r)
+		if !o.Local {
+			if err := s.awaitStore(ctx, r); err != nil {
+				return err
+			}
+		}
+		q.Local = o.Local || hasLostSeries(r)
 		s.describeLoss(r, q)
 		if err := s.Confirm(); err != nil {
 			return err
@@ -170,11 +177,31 @@ func findReason(r *v1alpha1.Replication) string {
 	return ""
 }
 
-// canUseStore reports whether the store has the series that this site has followed.
-func canUseStore(r *v1alpha1.Replication) bool {
+// awaitStore leaves it to the person to give the store up. An outage may be brief, and a promotion
+// without the store loses newer points and lets the old primary go on.
+func (s Site) awaitStore(ctx context.Context, r *v1alpha1.Replication) error {
+	readable := func() bool { return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionStoreReadable) }
+	if readable() {
+		return nil
+	}
+	s.Say("waiting for the store: %s", describeStore(r))
+	if s.awaitBriefly(ctx, r, storeWithin, readable); readable() {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because the store cannot be read: %s; try again, or add --local to use the data of this site", describeStore(r))
+}
+
+func describeStore(r *v1alpha1.Replication) string {
+	if c := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionStoreReadable); c != nil {
+		return c.Message
+	}
+	return "its state is not known yet"
+}
+
+// hasLostSeries reports whether the store answers, and lacks the series that this site has followed.
+func hasLostSeries(r *v1alpha1.Replication) bool {
 	reason := findReason(r)
-	return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionStoreReadable) &&
-		reason != "StoreWentBack" && reason != "NoSeries" && reason != "OtherHistory"
+	return reason == "StoreWentBack" || reason == "NoSeries" || reason == "OtherHistory"
 }
 
 func describePoint(p *v1alpha1.ReplicationPoint) string {
@@ -269,6 +296,7 @@ func (s Site) describeOverwrite(r *v1alpha1.Replication) (claims []string) {
 	}
 	if len(claims) > 0 && r.Status.Stored != nil {
 		s.Say("They get the data of site %s: %s.", r.Status.Stored.Owner, describePoint(r.Status.Stored))
+		s.Say("If that site was promoted with an older point than the last one of this site, the writes in between are overwritten too.")
 	}
 	return claims
 }

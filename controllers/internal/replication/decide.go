@@ -150,7 +150,9 @@ func (p *pass) readHead() {
 		return
 	}
 	head, seen, namespace := p.head, p.st.Stored, p.replication.Namespace
-	p.foreign = head.Owner != "" && !p.owns() && !p.isOrigin() && !slices.Contains(head.Namespaces, namespace)
+	// The name of the series proves nothing: it has only a short hash of the origin.
+	shared := slices.Contains(head.Namespaces, namespace) || head.Number == 0 && p.isOrigin()
+	p.foreign = head.Owner != "" && !p.owns() && !shared
 	if seen != nil {
 		older := head.Number < seen.Number || head.Number == seen.Number && head.ID != seen.ID
 		p.behind = head.Number == 0 || head.History == seen.History && older
@@ -165,9 +167,12 @@ func (p *pass) readHead() {
 	}
 }
 
-func (p *pass) isOrigin() bool {
-	return strings.HasPrefix(p.replication.Origin(), p.replication.Namespace+"/")
+func (p *pass) originNamespace() string {
+	namespace, _, _ := strings.Cut(p.replication.Origin(), "/")
+	return namespace
 }
+
+func (p *pass) isOrigin() bool { return p.originNamespace() == p.replication.Namespace }
 
 func summarize(p *orders.Head) v1alpha1.ReplicationPoint {
 	return v1alpha1.ReplicationPoint{ID: p.ID, Number: p.Number, History: p.History, Owner: p.Owner, Released: p.Released, Idle: p.Idle,
@@ -204,6 +209,8 @@ func (p *pass) setConditions() {
 		p.problem(phase, "the Replication is %s", strings.ToLower(phase))
 	case p.st.Point == nil:
 		p.problem("FirstPoint", "the first point is not complete yet")
+	case p.isSlow(p.st.Round):
+		p.problem("RoundSlow", "the round that began at %s waits for %s", p.st.Round.Began.UTC().Format(time.RFC3339), p.describeWait(p.st.Round))
 	}
 	ready := cmp.Or(p.ready, metav1.Condition{Status: metav1.ConditionTrue, Reason: "Replicating", Message: "this site publishes or applies each point"})
 	store := metav1.Condition{Status: metav1.ConditionTrue, Reason: "Readable", Message: "the mover reads the newest point every few seconds"}

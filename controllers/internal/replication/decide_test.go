@@ -143,7 +143,7 @@ func TestStoreIsLostWithThePrimary(t *testing.T) {
 	w, a, b := startSites(t)
 	a.cutOff, b.cutOff = true, true
 	w.run(2)
-	b.expectRefusal(promote, "promote --force uses the data of this site")
+	b.expectRefusal(promote, "promote --force --local uses the data of this site")
 	b.ask(local)
 	w.run(10)
 	if b.attach(); !b.volumes["data"].InUse() {
@@ -232,6 +232,18 @@ func TestMembersChange(t *testing.T) {
 	}
 }
 
+// No node mounts a standby, so Kubernetes never finishes its first expansion.
+func TestStandbyGrowsAgain(t *testing.T) {
+	w, a, b := startSites(t)
+	for _, size := range []string{"2Mi", "3Mi"} {
+		a.pvcs["data"].Spec.Resources.Requests["storage"] = resource.MustParse(size)
+		a.write(1)
+		w.run(30)
+		b.expect(v1alpha1.PhaseStandby, "Replicating")
+		w.expectSame(a, b)
+	}
+}
+
 func TestUsedClaimIsNotOverwritten(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.sites[0], w.sites[1]
@@ -270,6 +282,29 @@ func TestOtherNamespaceNeedsConsent(t *testing.T) {
 	w.expectSame(a, b)
 }
 
+// The name of a series has only 64 bits of the hash of its origin. Both sites of a world have one series.
+func TestOriginThatCollidesGivesNoAccess(t *testing.T) {
+	w := newWorld(t)
+	b := w.sites[1]
+	b.replication.Namespace = "other"
+	w.run(30)
+	b.expect(v1alpha1.PhaseStandby, "NotShared")
+	b.expectRefusal(force, "does not share")
+}
+
+func TestOriginFollowsWithoutShareWith(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.sites[0], w.sites[1]
+	a.replication.Spec.ShareWith, b.replication.Namespace, b.replication.Spec.Origin = []string{"other"}, "other", "shop/db"
+	w.run(30)
+	b.ask(force)
+	w.run(30)
+	a.ask(resync)
+	w.run(30)
+	w.expectSame(b, a)
+	a.expect(v1alpha1.PhaseStandby, "Replicating")
+}
+
 func TestRoundsDoNotQueue(t *testing.T) {
 	w, a, _ := startSites(t)
 	for range 100 { // the mover reports nothing new, as during a slow upload
@@ -280,6 +315,9 @@ func TestRoundsDoNotQueue(t *testing.T) {
 	if len(a.snapshots) != 2*len(a.volumes) || a.replication.Lag(w.now) < 100*time.Second {
 		w.fail("there are %d Snapshots, and the lag is %v", len(a.snapshots), a.replication.Lag(w.now))
 	}
+	a.expect(v1alpha1.PhasePrimary, "RoundSlow")
+	w.run(5)
+	a.expect(v1alpha1.PhasePrimary, "Replicating")
 }
 
 func TestPromotionGoesOnWithoutTheStore(t *testing.T) {

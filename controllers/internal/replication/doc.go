@@ -35,10 +35,11 @@
 //	a standby's target crashes midway         the next target repeats the pull
 //	the standby is far behind                 it goes to the newest point in one step
 //	a claim grows, or is added                the standby expands or creates its claim first
+//	a pod waits for a new standby claim       the CSI controller refuses its first attachment
 //	a claim is removed                        its standby stays withheld, with its last snapshot
 //	two sites are promoted at once            one manifest wins; the other promotion fails
 //	the newest point cannot be read           a forced promotion uses the last one that all have
-//	the store is lost with the primary        the same; the series is taken once a store answers
+//	the store is lost with the primary        --local does the same; the series is taken later
 //	the store is empty, or older than it was  the primary begins a new history; standbys follow it
 //	another site begins the series again      standbys keep their data, and say so
 //	the status is lost, or from a backup      it is rebuilt from the Volumes and the Snapshots

@@ -176,7 +176,7 @@ func (p *pass) publish() {
 	}
 	r := p.replication
 	put := &orders.Put{After: p.head.ID, Release: round.Released, Point: orders.Point{ID: round.ID, History: round.History,
-		Time: round.Time.UTC(), Idle: round.Idle, Namespaces: append([]string{r.Namespace}, r.Spec.ShareWith...)}}
+		Time: round.Time.UTC(), Idle: round.Idle, Namespaces: slices.Compact(append([]string{p.originNamespace(), r.Namespace}, r.Spec.ShareWith...))}}
 	for i, m := range round.Members {
 		c, x := p.findClaim(m.Claim), p.snapshotOf(round, m)
 		round.Members[i].Bytes = x.Status.Size.Value()

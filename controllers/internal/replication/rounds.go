@@ -17,6 +17,8 @@ const (
 	appearWithin = 10 * time.Second
 	// retryAfter is the time after a failed round, unless the interval is shorter.
 	retryAfter = 10 * time.Second
+	// slowIntervals is how long a round may take before the Replication is not Ready.
+	slowIntervals = 5
 )
 
 // beginRound records a round. Its Snapshots are created in this pass or never.
@@ -144,6 +146,20 @@ func (p *pass) recordPublished(round *v1alpha1.ReplicationRound) bool {
 		p.enter(v1alpha1.PhaseStandby)
 	}
 	return true
+}
+
+// isSlow is the only sign of a volume that is down: its Snapshot does not fail, it waits.
+func (p *pass) isSlow(round *v1alpha1.ReplicationRound) bool {
+	return round != nil && p.now.Sub(round.Began.Time) > slowIntervals*p.replication.Interval()
+}
+
+func (p *pass) describeWait(round *v1alpha1.ReplicationRound) string {
+	for _, m := range round.Members {
+		if p.snapshotOf(round, m) == nil {
+			return fmt.Sprintf("claim %s; see kubectl cask explain %[1]s, and the link to the store", m.Claim)
+		}
+	}
+	return "its upload; see the link to the store, and the store's bandwidth"
 }
 
 // isDue reports whether a round may begin. Otherwise the next pass comes in time for it.

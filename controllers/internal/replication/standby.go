@@ -149,10 +149,24 @@ func (p *pass) expandClaim(c *claim, bytes int64) {
 	}
 	size := resource.NewQuantity(bytes, resource.BinarySI)
 	p.problem("ClaimGrows", "claim %s must grow to %s; if that lasts, see kubectl cask explain %[1]s", c.pvc.Name, size)
-	if c.pvc.Spec.Resources.Requests.Storage().Value() < bytes {
+	switch {
+	case c.pvc.Spec.Resources.Requests.Storage().Value() < bytes: // first, so that a quota counts
 		next := c.pvc.DeepCopy()
 		next.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: *size}
 		p.patch = append(p.patch, claimEdit{c.pvc, next})
+	case awaitsNode(c.pvc) && c.volume.Spec.Size.Value() < bytes:
+		p.edit(c.volume, func(v *v1alpha1.Volume) { v.Spec.Size = *size })
+	}
+}
+
+// awaitsNode reports whether only a node can finish the last expansion of a claim. Kubernetes begins
+// no other one until then, and no node has a standby.
+func awaitsNode(pvc *corev1.PersistentVolumeClaim) bool {
+	switch pvc.Status.AllocatedResourceStatuses[corev1.ResourceStorage] {
+	case corev1.PersistentVolumeClaimNodeResizePending, corev1.PersistentVolumeClaimNodeResizeInProgress, corev1.PersistentVolumeClaimNodeResizeInfeasible:
+		return true
+	default:
+		return false
 	}
 }
 

@@ -91,6 +91,8 @@ type site struct {
 
 const mib = 1 << 20
 
+var nodeResizePending = map[corev1.ResourceName]corev1.ClaimResourceStatus{corev1.ResourceStorage: corev1.PersistentVolumeClaimNodeResizePending}
+
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), ever: map[string]*storedPoint{}}
 	for i, role := range []string{v1alpha1.RolePrimary, v1alpha1.RoleStandby} {
@@ -148,7 +150,7 @@ func (s *site) addClaim(name string) {
 	s.provision()
 }
 
-// provision binds and expands claims.
+// provision binds and expands claims. Like external-resizer, it begins no expansion before a node has finished the last one.
 func (s *site) provision() {
 	for _, name := range slices.Sorted(maps.Keys(s.pvcs)) {
 		if s.volumes[name] == nil {
@@ -156,8 +158,15 @@ func (s *site) provision() {
 			s.volumes[name] = &modelVolume{snapshots: map[int64]content{}, Volume: &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: id, UID: types.UID(id),
 				Annotations: map[string]string{v1alpha1.AnnotationUnused: v1alpha1.UnusedYet}}}}
 		}
-		v, size := s.volumes[name], s.pvcs[name].Spec.Resources.Requests.Storage()
-		v.Spec.Size, v.Status.Size = *size, size
+		v, pvc := s.volumes[name], s.pvcs[name]
+		if size := pvc.Spec.Resources.Requests.Storage(); pvc.Status.AllocatedResourceStatuses == nil && v.Spec.Size.Cmp(*size) < 0 {
+			if v.Spec.Size = *size; v.Status.Size != nil {
+				pvc.Status.AllocatedResourceStatuses = nodeResizePending
+			}
+		}
+		if v.Status.Size = new(v.Spec.Size); v.Spec.Attachment != nil {
+			pvc.Status.AllocatedResourceStatuses = nil
+		}
 	}
 }
 

@@ -48,7 +48,7 @@ type Point struct {
 	Number int64  `json:"number"` // orders the points of one History
 	// History is the ID of the first point since the store was last empty, or lost points.
 	History    string    `json:"history"`
-	Namespaces []string  `json:"namespaces,omitempty"` // that may follow, besides that of the origin
+	Namespaces []string  `json:"namespaces,omitempty"` // that may follow and take over
 	Time       time.Time `json:"time"`
 	Idle       bool      `json:"idle,omitempty"`
 	Members    []Member  `json:"members,omitempty"` // in the order of their claims' names

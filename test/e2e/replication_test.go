@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
@@ -81,10 +83,20 @@ func (s replicatedSite) awaitPointAfter(moment time.Time) {
 	s.await("a new point", func(st v1alpha1.ReplicationStatus) bool { return st.Point != nil && st.Point.Time.After(moment) })
 }
 
-// allow says which namespace may use the store. Without this one, the site loses its mover at once.
+// allow says which namespace may use the store.
 func (s replicatedSite) allow(ns string) {
 	s.t.Helper()
 	s.kubectl("patch", "backupstore", s.store, "--type=merge", "-p", fmt.Sprintf(`{"spec":{"namespaces":[%q]}}`, ns))
+}
+
+// cutOff returns when the site's mover has been deleted.
+func (s replicatedSite) cutOff() {
+	s.t.Helper()
+	s.allow("none")
+	s.await("lost its store", func(st v1alpha1.ReplicationStatus) bool {
+		c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionStoreReadable)
+		return c != nil && c.Reason == "StoreNotAllowed"
+	})
 }
 
 // startPod has the claims data and log at /data and /log.
@@ -180,15 +192,16 @@ func TestReplication(t *testing.T) {
 	a, b := startReplication(t, "")
 	a.sh("head -c 20000000 /dev/urandom > /data/f; md5sum < /data/f > /log/sum; sync -f /data /log")
 	b.awaitPointAfter(time.Now())
-	mergePatch(t, theClaim(a.ns, "data"), `{"spec":{"resources":{"requests":{"storage":"500Mi"}}}}`)
-	b.await("a larger claim", func(st v1alpha1.ReplicationStatus) bool { return st.Point.Members[0].Bytes == 500<<20 })
+	for _, mib := range []int64{450, 500} { // no node finishes the standby's first expansion
+		mergePatch(t, theClaim(a.ns, "data"), fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":"%dMi"}}}}`, mib))
+		b.await("a larger claim", func(st v1alpha1.ReplicationStatus) bool { return st.Point.Members[0].Bytes == mib<<20 })
+	}
 	b.startPod()
 	awaitEvents(t, 2*time.Minute, b.ns, "reason=FailedAttachVolume", "standby")
 	pluginSays(t, b.ns, "explain data", "is Standby", "cannot use the volume")
 	b.stopPod()
 
-	a.allow("nobody")
-	a.await("lost its store", func(st v1alpha1.ReplicationStatus) bool { return st.Conditions[0].Reason == "StoreNotAllowed" })
+	a.cutOff()
 	a.sh("echo lost > /data/late; sync -f /data")
 	if out, err := cask("promote", "db", "--force", "-n", b.ns); err == nil || !strings.Contains(out, "Continue?") {
 		t.Fatalf("a forced promotion without an answer: %v\n%s", err, out)
@@ -270,16 +283,20 @@ func TestReplicatedDatabase(t *testing.T) {
 	a.postgres("initdb -k -N -X /log/wal; sync -f /data /log; " + startPostgres + "pgbench -qi")
 	var ages, losses, promotions []time.Duration
 	for round := range *siteFailovers {
+		loadedAt := time.Now()
 		a.postgres(startPgbench)
 		b.awaitPointAfter(time.Now().Add(2 * time.Second))
 		ages = append(ages, a.sampleAges(30*time.Second+rand.N(10*time.Second))...)
-		a.allow("nobody")
+		a.cutOff()
 		lostAt := time.Now()
 		b.cask("promote db --force --yes")
 		promotions = append(promotions, time.Since(lostAt))
 		b.runPod()
 		b.postgres(startPostgres)
 		_, last := b.checkDatabase()
+		if last.Before(loadedAt) { // an old point is consistent too
+			t.Fatalf("failover %d: the last commit is of %v, and the load began at %v", round+1, last, loadedAt)
+		}
 		losses = append(losses, max(0, lostAt.Sub(last)))
 
 		b.postgres("pgbench -n -t 500 >/dev/null")

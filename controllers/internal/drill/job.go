@@ -20,7 +20,7 @@ const reasonInvalidJob = "InvalidJob"
 
 // checkCronJob returns those of the live claims whose temporary claims the Job mounts.
 //
-// Whoever may write a policy need not have the right to create pods. So the policy only refers to a
+// The author of a policy need not have the right to create pods. So the policy only refers to a
 // template, and the author of that template must have agreed.
 func (s state) checkCronJob(name string, claims []string) (mounted []string, _ *verdict) {
 	switch c := s.cronJob; {

@@ -9,7 +9,7 @@ import (
 )
 
 // findDue returns the claim that has waited longest for a drill that can start now, or nil. It
-// goes by the recorded status, so that the reconciler can ask before it reads the sources.
+// uses the recorded status, so that the reconciler can ask before it reads the sources.
 func (s state) findDue() *claim {
 	if s.policy == nil || s.running() != nil || !s.have.empty() {
 		return nil

@@ -84,7 +84,7 @@ func (m *mover) mayHaveChanged(ctx context.Context) bool {
 	return changed || err != nil
 }
 
-// open returns the series. After an error it reads the Secrets anew.
+// open returns the series. After an error it reads the Secrets again.
 func (m *mover) open() (*series.Series, error) {
 	m.mu.Lock()
 	s := m.series

@@ -19,7 +19,7 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// A Reader waits for a volume for ever. A put gives up, so that the status says why.
+// A Reader waits for a volume indefinitely. A put gives up, so that the status says why.
 const (
 	maxStall    = time.Minute
 	listTimeout = 5 * time.Minute

@@ -179,17 +179,41 @@ func TestReclaim(t *testing.T) {
 	}
 }
 
+// TestReclaimStaysInItsNamespace: a quota does not count deleted claims, so creating and deleting
+// small ones would empty the whole bin.
+func TestReclaimStaysInItsNamespace(t *testing.T) {
+	b := fullBench(t)
+	b.s.Volume.Spec.Claim = "shop/data"
+	b.addToBin("older", "1Gi", 0, 1, 2).Spec.Claim = "shop-2/data"
+	if plan, _ := b.pass(); len(plan.purges) > 0 {
+		t.Errorf("it purges %q of another namespace", namePurges(plan))
+	}
+	b.wantPlaced(0, ReasonInsufficientCapacity, "kubectl cask purge")
+	b.addToBin("own", "1Gi", 0, 1, 2).Spec.Claim = "shop/log"
+	if plan, _ := b.pass(); namePurges(plan) != "own" {
+		t.Errorf("it purges %q, want its own", namePurges(plan))
+	}
+}
+
 func TestReclaimForAMissingReplica(t *testing.T) {
-	for _, deleted := range []bool{false, true} {
-		b := idleBench(t, nil)
+	addReplica := func(b *bench) { b.s.Volume.Spec.Replicas++ }
+	loseNode := func(b *bench) { b.s.Nodes = b.s.Nodes[1:] }
+	for name, c := range map[string]struct {
+		change       func(*bench)
+		claim, purge string // of the volume in the bin
+	}{
+		"one more":                       {addReplica, "shop/log", "a"},
+		"one more, from others":          {addReplica, "other/log", ""},
+		"a lost one, from others":        {loseNode, "other/log", "a"},
+		"a lost one of a deleted volume": {func(b *bench) { loseNode(b); bin.Put(b.s.Volume, nil, b.s.Now) }, "shop/log", ""},
+	} {
+		b := idleBench(t, func(b *bench) { b.s.Volume.Spec.Claim = "shop/data" })
 		b.grow("node3")
 		b.s.Pools[0].Status.Nodes[3].Available = resource.MustParse("1Mi")
-		b.addToBin("a", "1Gi", 3)
-		if b.s.Volume.Spec.Replicas = 4; deleted {
-			bin.Put(b.s.Volume, nil, b.s.Now)
-		}
-		if plan, _ := b.pass(); (namePurges(plan) == "a") == deleted {
-			t.Errorf("for a volume that is deleted (%v), it purges %q", deleted, namePurges(plan))
+		b.addToBin("a", "1Gi", 3).Spec.Claim = c.claim
+		c.change(b)
+		if plan, _ := b.pass(); namePurges(plan) != c.purge {
+			t.Errorf("%s: it purges %q, want %q", name, namePurges(plan), c.purge)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,6 +24,7 @@ import (
 //	-------------------------------------------------  ----------------------------------------
 //	it would not fit even with an empty bin            Nothing is purged.
 //	its claim skips the bin, as that of a drill does   Nothing is purged.
+//	it needs the space of another namespace            Nothing is purged, unless it replaces a lost replica.
 //	it fits when running deletions have ended          It waits for them, and for the pools' reports.
 //	it fits without some volumes of the bin            The oldest are purged, but none that it can do without.
 //	a snapshot or a PersistentVolume keeps a volume    That one stays.
@@ -99,9 +101,12 @@ func (p *pass) reclaimSpace(d Demand, refused *Unplaced) {
 		return
 	}
 	room := spaceTrial{demand: d, sites: sites, freed: p.sumUnreported(sites)}
-	candidates := p.sortLeaving(&room)
+	candidates, foreign := p.sortLeaving(&room)
 	chosen, fits := room.choose(candidates)
 	if !fits {
+		if _, fits = room.choose(foreign); fits {
+			refused.Message += ". Deleted volumes of other namespaces hold enough space: wait until their time ends, or have an administrator run kubectl cask purge"
+		}
 		return
 	}
 	refused.Message = fmt.Sprintf("volume %s waits for the space of deleted volumes; it is placed when their extents are gone", p.Volume.Name)
@@ -136,22 +141,37 @@ func (p *pass) sumUnreported(sites []Site) map[Location]int64 {
 	return freed
 }
 
-// sortLeaving counts the volumes that are being deleted as gone, and returns those that can be
-// purged, the oldest first.
-func (p *pass) sortLeaving(room *spaceTrial) (candidates []*v1alpha1.Volume) {
+// sortLeaving counts the volumes that are being deleted as gone. It returns those that this volume
+// may purge, the oldest first, and those that only their namespace protects.
+func (p *pass) sortLeaving(room *spaceTrial) (candidates, foreign []*v1alpha1.Volume) {
+	repairs := slices.ContainsFunc(p.want.Replicas, p.awaitsReplacement)
 	for _, v := range p.reclaimable.volumes {
 		switch {
 		case !p.canStop(v):
 		case v.DeletionTimestamp != nil:
 			room.free(v, 1)
-		case bin.CanExpire(v):
+		case !bin.CanExpire(v):
+		case repairs || namespaceOf(v) == namespaceOf(p.Volume):
 			candidates = append(candidates, v)
+		default:
+			foreign = append(foreign, v)
 		}
 	}
 	slices.SortFunc(candidates, func(a, b *v1alpha1.Volume) int {
 		return cmp.Or(bin.Since(a).Compare(bin.Since(b)), cmp.Compare(a.Name, b.Name))
 	})
-	return candidates
+	return candidates, foreign
+}
+
+// awaitsReplacement reports whether a replica is lost for a reason that the owner of a claim cannot cause.
+func (p *pass) awaitsReplacement(r v1alpha1.VolumeReplica) bool {
+	why := p.lost(r)
+	return r.Leaving == "" && why != "" && why != LeavingNotBuilt
+}
+
+func namespaceOf(v *v1alpha1.Volume) string {
+	namespace, _, _ := strings.Cut(v.Spec.Claim, "/")
+	return namespace
 }
 
 // canStop reports whether no pod of a volume is on a node that is not ready.
@@ -190,7 +210,8 @@ func (t *spaceTrial) place() []Site {
 	return placed
 }
 
-// choose returns the candidates that must go. It begins with all, and spares the newest first.
+// choose returns the candidates that must go. It begins with all, and spares the newest first. If
+// the demand does not fit, all stay counted as gone.
 func (t *spaceTrial) choose(oldestFirst []*v1alpha1.Volume) (chosen []*v1alpha1.Volume, fits bool) {
 	for _, v := range oldestFirst {
 		t.free(v, 1)

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
 const (
@@ -15,12 +16,17 @@ const (
 {name: slow, reclaimPolicy: Retain, volumeBindingMode: Immediate, allowVolumeExpansion: false, parameters: {replicas: "1"}, allowedTopologies: [{matchLabelExpressions: [{key: zone, values: [a]}]}]}]`
 )
 
-// testFirstClass: the first installation creates the class of the example, with the Secrets
-// of volumes in its own namespace. Nothing else creates it.
+// testFirstClass: the first installation creates the class of the example, with a recycle bin, and
+// with the Secrets of volumes in its own namespace. Nothing else creates it.
 func (c cluster) testFirstClass(t *testing.T) {
 	got := render(t, release{kubeconfig: c.kubeconfig})[defaultClass]
 	want := readObjects(t, "deploy/examples/storageclass.yaml")[defaultClass]
 	want.SetAnnotations(map[string]string{"helm.sh/resource-policy": "keep"})
+	parameters := want.(*unstructured.Unstructured).Object["parameters"].(map[string]any)
+	if parameters["keepDeleted"] != nil {
+		t.Error("the example has keepDeleted, so it cannot be applied over the class of an earlier release")
+	}
+	parameters["keepDeleted"] = "24h"
 	if toYAML(t, got) != toYAML(t, want) {
 		t.Errorf("the class is\n%s\nwant\n%s", toYAML(t, got), toYAML(t, want))
 	}

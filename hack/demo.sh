@@ -131,8 +131,7 @@ install_cask() {
 
 start_example() {
   stage "5. an application: PostgreSQL on a PVC of class cask" "kubectl -n $EXAMPLE describe pod,pvc; kubectl describe volumes"
-  # Without the recycle bin: the demo and the cluster tests must leave no data behind.
-  sed '/keepDeleted:/d' deploy/examples/storageclass.yaml | kubectl apply -f -
+  kubectl apply -f deploy/examples/storageclass.yaml
   manifest deploy/examples/postgres.yaml | kubectl apply -f -
   await 180 database_ready
 }

@@ -2,7 +2,9 @@
 # and a flush when two of them have it on disk. Only the node that has a volume
 # is let in, and it proves that it is that node by the keys of the volume: the
 # operator puts them into the Secret that the four parameters with "secret" name.
-# kubectl cask undelete brings a deleted claim back for a day.
+#
+# With keepDeleted, kubectl cask undelete brings a deleted claim back for a day.
+# Kubernetes cannot add it to a class that exists: delete that class first.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
@@ -15,7 +17,7 @@ parameters:
   replicas: "3"
   consistency: quorum
   durability: flush
-  keepDeleted: 24h
+  # keepDeleted: 24h
   authentication: nodes
   csi.storage.k8s.io/node-stage-secret-name: ${pv.name}-auth
   csi.storage.k8s.io/node-stage-secret-namespace: cask-system

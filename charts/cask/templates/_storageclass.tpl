@@ -1,4 +1,4 @@
-{{/* Settings of the StorageClass that the value storageClass names. They equal deploy/examples/storageclass.yaml. */}}
+{{/* Settings of the StorageClass that the value storageClass names. They equal deploy/examples/storageclass.yaml, with keepDeleted. */}}
 {{- define "cask.storageClassSettings" -}}
 provisioner: csi.cask.storage
 volumeBindingMode: WaitForFirstConsumer

@@ -14,6 +14,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,6 +25,7 @@ import (
 	"github.com/cask-storage/cask/internal/app/plugin/transfer"
 	"github.com/cask-storage/cask/internal/rules/bin"
 	"github.com/cask-storage/cask/internal/rules/placement"
+	"github.com/cask-storage/cask/internal/rules/pv"
 )
 
 // TestRecycleBin plays what the random rounds do not: full pools, and imports.
@@ -103,6 +105,7 @@ func (w *world) importImages() {
 			return err
 		})
 	}
+	w.keepFreeVolume(func() error { return importAtMost(2 * claimSize) })
 	if err := importAtMost(claimSize / 2); err == nil || w.find(name.Namespace, name.Name, &corev1.PersistentVolumeClaim{}) {
 		w.fail("an import that is cut returns %v, or leaves its claim", err)
 	}
@@ -119,4 +122,17 @@ func (w *world) importImages() {
 		w.fail("a second import returns %v", err)
 	}
 	w.remove(&claim)
+}
+
+// keepFreeVolume: Kubernetes prefers a free PersistentVolume to a new one, and it may have data.
+func (w *world) keepFreeVolume(transfer func() error) {
+	free, _ := pv.Binding{Class: className(1), VolumeMode: corev1.PersistentVolumeBlock}.Objects(&v1alpha1.Volume{
+		ObjectMeta: metav1.ObjectMeta{Name: "free"}, Spec: v1alpha1.VolumeSpec{Size: *resource.NewQuantity(claimSize, resource.BinarySI)}})
+	free.Spec.ClaimRef = nil
+	w.must(w.api.Create(w.Context(), free))
+	err := transfer()
+	if !w.find("", free.Name, free) || free.Spec.ClaimRef != nil || err == nil || !strings.Contains(err.Error(), "PersistentVolume free") {
+		w.fail("the transfer returns %v, and leaves the free PersistentVolume as %+v", err, free.Spec)
+	}
+	w.remove(free)
 }

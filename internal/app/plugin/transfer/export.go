@@ -84,7 +84,7 @@ func (c *Cluster) download(ctx context.Context, x *v1alpha1.Snapshot, to sparse.
 	if err != nil {
 		return sparse.Summary{}, err
 	}
-	j, err := c.startJob(ctx, "export")
+	j, err := c.startJob(ctx, "export", class.Name)
 	if err != nil {
 		return sparse.Summary{}, err
 	}

@@ -11,10 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cask-storage/cask/internal/app/moverd/disk"
 	"github.com/cask-storage/cask/internal/backup/sparse"
@@ -72,6 +75,19 @@ func TestNoFileIsReplaced(t *testing.T) {
 	must(t, errors.Join(os.Remove(path), publish(file.Name(), path)))
 	if left, _ := filepath.Glob(path + "*"); len(left) != 1 || left[0] != path {
 		t.Errorf("the directory has %v", left)
+	}
+}
+
+// TestVolumeThatBecomesFree: the claim is bound to it after the check for free volumes.
+func TestVolumeThatBecomesFree(t *testing.T) {
+	other := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete}}
+	j := &job{object: &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "job"}},
+		Cluster: &Cluster{Client: fake.NewClientBuilder().WithObjects(other).Build(), Progress: io.Discard, Patience: time.Second}}
+	claim := j.buildClaim("cask", mib, corev1.ReadWriteOnce)
+	claim.Spec.VolumeName = other.Name
+	bound, err := j.startPod(t.Context(), claim)
+	if err == nil || !strings.Contains(err.Error(), "existing PersistentVolume other") || bound.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
+		t.Errorf("%v; its reclaim policy is %s", err, bound.Spec.PersistentVolumeReclaimPolicy)
 	}
 }
 

@@ -54,7 +54,7 @@ func (c *Cluster) Import(ctx context.Context, r ImportRequest) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	j, err := c.startJob(ctx, "import")
+	j, err := c.startJob(ctx, "import", p.binding.Class)
 	if err != nil {
 		return "", err
 	}

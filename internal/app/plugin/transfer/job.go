@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -107,8 +108,27 @@ func moverImage(operator corev1.Container) string {
 	return cmp.Or(flags["--mover-image"], flags["--image-prefix"]+"mover:"+flags["--image-tag"])
 }
 
-// startJob creates the Job. Its pod waits for a claim of the same name.
-func (c *Cluster) startJob(ctx context.Context, kind string) (*job, error) {
+// checkNoFreeVolume: Kubernetes binds a claim to a free PersistentVolume of its class, whatever its
+// dataSource is. A transfer would read or overwrite that volume, and then delete it.
+func (c *Cluster) checkNoFreeVolume(ctx context.Context, class string) error {
+	var all corev1.PersistentVolumeList
+	if err := c.List(ctx, &all); err != nil {
+		return fmt.Errorf("list PersistentVolumes: %w", err)
+	}
+	for _, p := range all.Items {
+		ofClass := cmp.Or(p.Annotations[corev1.BetaStorageClassAnnotation], p.Spec.StorageClassName) == class
+		if ofClass && p.Spec.ClaimRef == nil && ptr.Deref(p.Spec.VolumeMode, "") == corev1.PersistentVolumeBlock {
+			return fmt.Errorf("the temporary claim could be bound to the free PersistentVolume %s; give that a claim, or choose another class with --storage-class", p.Name)
+		}
+	}
+	return nil
+}
+
+// startJob creates the Job. Its pod waits for a claim of the same name, which will have this class.
+func (c *Cluster) startJob(ctx context.Context, kind, class string) (*job, error) {
+	if err := c.checkNoFreeVolume(ctx, class); err != nil {
+		return nil, err
+	}
 	operator, err := c.findOperator(ctx)
 	if err != nil {
 		return nil, err
@@ -168,7 +188,6 @@ func (j *job) buildClaim(class string, size int64, access corev1.PersistentVolum
 }
 
 // startPod creates the claim, and waits until the pod runs. It returns the claim's PersistentVolume.
-// That gets the reclaim policy Delete as soon as it exists, so that a class with Retain leaves nothing.
 func (j *job) startPod(ctx context.Context, claim *corev1.PersistentVolumeClaim) (*corev1.PersistentVolume, error) {
 	if err := j.Create(ctx, claim); err != nil {
 		return nil, fmt.Errorf("create claim %s: %w", claim.Name, err)
@@ -181,12 +200,25 @@ func (j *job) startPod(ctx context.Context, claim *corev1.PersistentVolumeClaim)
 		return bound.Name != "", err
 	})
 	if err == nil {
-		err = j.Patch(ctx, bound, mergePatch(map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": corev1.PersistentVolumeReclaimDelete}}))
+		err = j.setReclaimPolicy(ctx, bound, claim)
 	}
 	if err == nil {
 		err = j.await(ctx, "the pod does not run", j.findRunningPod)
 	}
 	return bound, err
+}
+
+// setReclaimPolicy lets the claim's own volume be deleted with it, also in a class with Retain. A
+// volume that has become free since checkNoFreeVolume must outlast the claim.
+func (j *job) setReclaimPolicy(ctx context.Context, bound *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) error {
+	set := func(policy corev1.PersistentVolumeReclaimPolicy) error {
+		return j.Patch(ctx, bound, mergePatch(map[string]any{"spec": map[string]any{"persistentVolumeReclaimPolicy": policy}}))
+	}
+	if bound.Name == "pvc-"+string(claim.UID) {
+		return set(corev1.PersistentVolumeReclaimDelete)
+	}
+	return cmp.Or(set(corev1.PersistentVolumeReclaimRetain),
+		fmt.Errorf("the temporary claim was bound to the existing PersistentVolume %s, which keeps its data and now has the reclaim policy Retain; try again", bound.Name))
 }
 
 func (j *job) findRunningPod(ctx context.Context) (bool, error) {

@@ -198,7 +198,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, q *csi.DeleteSnapshotReques
 	}
 	x, err := s.snapshot(ctx, q.GetSnapshotId())
 	if status.Code(err) == codes.NotFound {
-		return &csi.DeleteSnapshotResponse{}, nil
+		return &csi.DeleteSnapshotResponse{}, s.deleteUnready(ctx, q.GetSnapshotId())
 	}
 	if err != nil {
 		return nil, err
@@ -210,6 +210,22 @@ func (s *Server) DeleteSnapshot(ctx context.Context, q *csi.DeleteSnapshotReques
 		return nil, err
 	}
 	return &csi.DeleteSnapshotResponse{}, nil
+}
+
+// deleteUnready deletes the Snapshot that had an ID before its Volume was lost, recovered or revived.
+// Kubernetes does not ask again, and the object would keep the volume's data for ever.
+func (s *Server) deleteUnready(ctx context.Context, id string) error {
+	var all v1alpha1.SnapshotList
+	if err := s.opt.Client.List(ctx, &all); err != nil {
+		return fromAPI(err, "list snapshots")
+	}
+	for i := range all.Items {
+		x := &all.Items[i]
+		if x.Annotations[v1alpha1.AnnotationHandle] == id && x.Spec.Group == nil && x.Annotations[v1alpha1.AnnotationTemporary] == "" && !x.ForBackup() && x.DeletionTimestamp == nil {
+			return s.deleteSnapshot(ctx, x)
+		}
+	}
+	return nil
 }
 
 // snapshot finds the Snapshot of an ID.

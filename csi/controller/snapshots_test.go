@@ -177,3 +177,16 @@ func TestNoAttachmentDuringRollback(t *testing.T) {
 	_, err := f.ControllerPublishVolume(t.Context(), publishRequest("a"))
 	f.wantError(err, codes.Unavailable, "rollback")
 }
+
+// TestDeleteUnreadySnapshot: after a revival, the target has not found it yet, or never will.
+func TestDeleteUnreadySnapshot(t *testing.T) {
+	unready := func(name, handle string) *v1alpha1.Snapshot {
+		return &v1alpha1.Snapshot{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationHandle: handle}}}
+	}
+	f := newFixture(t, unready("another", "pvc-1/3.70"), unready("meant", "pvc-1/3.7"))
+	_, err := f.DeleteSnapshot(t.Context(), &csi.DeleteSnapshotRequest{SnapshotId: "pvc-1/3.7"})
+	var left v1alpha1.SnapshotList
+	if err = errors.Join(err, f.api.List(t.Context(), &left)); err != nil || len(left.Items) != 1 || left.Items[0].Name != "another" {
+		t.Errorf("%v; left: %v", err, left.Items)
+	}
+}

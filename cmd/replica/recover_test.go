@@ -32,7 +32,7 @@ import (
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
-var olderReplica = flag.String("older-replica", "", "a cask-replica without descriptions, for TestDescriptionUnderAnOlderRelease")
+var olderReplica = flag.String("older-replica", "", "a cask-replica without descriptions, such as that of v0.2.0")
 
 var three = []quorum.ReplicaID{"r0", "r1", "r2"}
 
@@ -140,12 +140,38 @@ func TestDescriptionUnderAnOlderRelease(t *testing.T) {
 	}
 }
 
+// TestOlderReleaseReadsDescribedExtents has only older replicas, so no rebuild can hide a failure.
+func TestOlderReleaseReadsDescribedExtents(t *testing.T) {
+	if *olderReplica == "" {
+		t.Skip("it needs -older-replica")
+	}
+	v := startThree(t)
+	taken, err := v.TakeSnapshot(t.Context(), "7d1f0a52-3c4b-4e61-9a77-0123456789ab")
+	v.must(err)
+	v.writeFlushed(0, 2)
+	record := volume.Record{Epoch: history.Epoch(v.Status().Epoch), Initialized: true, Level: quorum.Quorum, Voters: three}
+	v.must(v.stop())
+	v.signal(syscall.SIGTERM, three...)
+	for _, id := range three {
+		v.startWith(id, olderProgram)
+	}
+	v = v.serve(record, three...)
+	v.awaitSettled(3)
+	v.expect(0, 2)
+	old := fill(0)
+	if v.must(v.ReadSnapshot(t.Context(), taken.Seq, old, 0)); old[0] != 1 {
+		t.Errorf("the snapshot has %x", old[0])
+	}
+}
+
+func olderProgram(args ...string) *exec.Cmd { return exec.Command(*olderReplica, args...) }
+
 // runOlderReplica uses a real one if the flag names it. Otherwise it does what that does to the
 // record: it drops the fields that it does not know.
 func (v served) runOlderReplica(id quorum.ReplicaID) {
 	if *olderReplica != "" {
 		v.await("it is away", func(s target.Status) bool { return s.InSync() == 2 })
-		v.startWith(id, func(args ...string) *exec.Cmd { return exec.Command(*olderReplica, args...) })
+		v.startWith(id, olderProgram)
 		v.awaitSettled(3)
 		v.object.Spec.Replicas++
 		v.describe()

@@ -61,6 +61,7 @@ func TestRecoverFromDisks(t *testing.T) {
 	w.refuseTakenName()
 	w.recoverInSteps()
 	w.checkRecovered()
+	w.giveAnotherClaim()
 	w.reviveWithOneNode()
 }
 
@@ -246,8 +247,34 @@ func (w *rescueWorld) checkRecovered() {
 	if handle, _, _ := unstructured.NestedString(content.Object, "spec", "source", "snapshotHandle"); handle != "pvc-1/3.7" || !s.LostStatus() {
 		w.Errorf("handle %s, snapshot %+v", handle, s)
 	}
+	if mode, _, _ := unstructured.NestedString(content.Object, "spec", "sourceVolumeMode"); mode != "Filesystem" {
+		w.Errorf("the content has the volume mode %q", mode)
+	}
 	w.setTaken(&s)
 	w.awaitOutput("Nothing to recover")
+}
+
+// giveAnotherClaim needs what the operator has recorded of the first one.
+func (w *rescueWorld) giveAnotherClaim() {
+	var claim corev1.PersistentVolumeClaim
+	p, name := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"}}, client.ObjectKey{Namespace: "other", Name: "old"}
+	o := recovery.Options{Claims: map[string]client.ObjectKey{p.Name: name}}
+	if out, err := w.recover(o, "y\n", -1); !errors.Is(err, rescue.ErrIncomplete) {
+		w.Fatalf("a second claim: %v\n%s", err, out)
+	}
+	w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: "shop", Name: "data"}, &claim))
+	w.change(p, func() { p.Spec.ClaimRef.UID = claim.UID })
+	w.eventually("the binding", func() string { return unless(pv.BindingOf(w.get(p.Name)) != nil, "there is none") })
+	w.deleteClaim(&claim)
+	w.change(p, func() { p.Finalizers = nil })
+	w.must(w.c.Delete(w.Context(), p))
+	if out, err := w.recover(o, "y\n", -1); err != nil {
+		w.Fatalf("%v\n%s", err, out)
+	}
+	w.must(errors.Join(w.c.Get(w.Context(), name, &claim), w.c.Get(w.Context(), client.ObjectKeyFromObject(p), p)))
+	if v := w.get(p.Name); p.Spec.CSI.FSType != "xfs" || v.Spec.Claim != name.String() || v.Annotations[v1alpha1.AnnotationAdopt] != "" {
+		w.Errorf("%+v of the claim %s, with %v", p.Spec.CSI, v.Spec.Claim, v.Annotations)
+	}
 }
 
 func (w *rescueWorld) reviveWithOneNode() {

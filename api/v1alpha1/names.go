@@ -80,6 +80,10 @@ const AnnotationVerify = "cask.storage/verify"
 // when no volume uses it.
 const AnnotationTemporary = "cask.storage/temporary"
 
+// ClonePrefix begins the name of the Snapshot that a clone of a volume is made from. The name of
+// the clone follows.
+const ClonePrefix = "clone-"
+
 // AnnotationUnused on a Volume says that no node has used it, so that its first node need
 // not read all of it before formatting it. The CSI controller sets it to UnusedYet at
 // creation, to the attachment's ID when the first node gets the volume, and removes it

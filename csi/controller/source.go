@@ -12,10 +12,6 @@ import (
 	"github.com/cask-storage/cask/internal/rules/backups"
 )
 
-// clonePrefix begins the name of the Snapshot that a clone of a volume is made from. The name
-// of the clone follows.
-const clonePrefix = "clone-"
-
 // source finds the snapshot that the new volume is a copy of, and takes one if the source is a
 // volume. The new volume has at least its size.
 func (s *Server) source(ctx context.Context, q *csi.CreateVolumeRequest, w *wanted) error {
@@ -30,7 +26,7 @@ func (s *Server) source(ctx context.Context, q *csi.CreateVolumeRequest, w *want
 		x, err = s.snapshot(ctx, from.GetSnapshot().GetSnapshotId())
 	case from.GetVolume().GetVolumeId() != "":
 		var have v1alpha1.Volume // of an earlier call; its snapshot may be deleted by now
-		if s.get(ctx, w.name, &have) == nil && sourceOf(have.Spec) == clonePrefix+w.name {
+		if s.get(ctx, w.name, &have) == nil && sourceOf(have.Spec) == v1alpha1.ClonePrefix+w.name {
 			w.spec.Source = have.Spec.Source
 			return nil
 		}
@@ -60,7 +56,7 @@ func (w *wanted) setSource(source v1alpha1.VolumeSource) error {
 // cloned returns the snapshot for a clone of a volume. It is deleted when the clone has copied
 // everything.
 func (s *Server) cloned(ctx context.Context, volume, clone string) (*v1alpha1.Snapshot, error) {
-	x, err := s.newSnapshot(ctx, snapshotRequest{name: clonePrefix + clone, freeze: true}, volume)
+	x, err := s.newSnapshot(ctx, snapshotRequest{name: v1alpha1.ClonePrefix + clone, freeze: true}, volume)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ type Snapshot struct {
 // Of describes a Volume. The snapshots come from SnapshotOf, in any order.
 func Of(v *v1alpha1.Volume, snapshots []Snapshot) Volume {
 	d := Volume{UID: v.UID, Created: v.CreationTimestamp, Spec: *v.Spec.DeepCopy(), Deleted: isDeleted(v), Binding: pv.BindingOf(v),
-		Labels: pick(v.Labels, v1alpha1.LabelStandby), Annotations: pick(v.Annotations, v1alpha1.AnnotationSite)}
+		Labels: pick(v.Labels, v1alpha1.LabelStandby), Annotations: pick(v.Annotations, v1alpha1.AnnotationSite, v1alpha1.AnnotationImported)}
 	d.Spec.Attachment, d.Spec.Readers, d.Spec.PreferredNode = nil, nil, v.PinnedNode()
 	if s := v.Status.Source; s != nil && s.Seq != 0 {
 		d.Source = &Source{Volume: s.Volume, Seq: s.Seq}
@@ -65,11 +66,10 @@ func Of(v *v1alpha1.Volume, snapshots []Snapshot) Volume {
 
 func isDeleted(v *v1alpha1.Volume) bool { return v.InBin() || v.Retired() }
 
-func pick(from map[string]string, key string) map[string]string {
-	if value, ok := from[key]; ok {
-		return map[string]string{key: value}
-	}
-	return nil
+func pick(from map[string]string, keys ...string) map[string]string {
+	picked := maps.Clone(from)
+	maps.DeleteFunc(picked, func(key, _ string) bool { return !slices.Contains(keys, key) })
+	return picked
 }
 
 // SnapshotOf describes a Snapshot, if it is worth that. Those that Cask takes for its own work are

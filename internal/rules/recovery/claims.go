@@ -2,11 +2,14 @@ package recovery
 
 import (
 	"cmp"
+	"encoding/json"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/pv"
 )
 
@@ -18,24 +21,58 @@ func (p *planner) planClaims() {
 			last[f.FormerClaim] = f
 		}
 	}
-	given := map[types.NamespacedName]bool{}
 	for _, f := range p.found {
 		if f.Object == nil || f.Action == Skip {
 			continue
 		}
-		name := p.chooseClaim(f, last[f.FormerClaim])
-		if name == (types.NamespacedName{}) {
-			continue
+		p.giveClaim(f, p.chooseClaim(f, last[f.FormerClaim]))
+		if f.Binding == nil && p.volumes[f.Name] == nil { // for planLateClaim
+			b := f.findBinding()
+			b.Released = true
+			metav1.SetMetaDataAnnotation(&f.Object.ObjectMeta, v1alpha1.AnnotationBinding, b.Encode())
 		}
-		if have := p.claims[name]; given[name] || have != nil && (have.Spec.VolumeName != f.Name || have.DeletionTimestamp != nil) {
-			f.ClaimTaken = f.Acts()
-			f.block("another claim has the name %s; if it is empty, delete it first, or add --claim %s=NAME", name, f.Name)
-			continue
-		}
-		given[name] = f.Acts() && (f.named || len(p.Only) == 0)
-		f.Claim, f.Binding = name.String(), new(f.findBinding().For(name))
-		f.Object.Spec.Claim = f.Claim
 	}
+}
+
+// giveClaim does nothing for the zero name.
+func (p *planner) giveClaim(f *found, name types.NamespacedName) {
+	if name == (types.NamespacedName{}) {
+		return
+	}
+	if have := p.claims[name]; p.given[name] || have != nil && (have.Spec.VolumeName != f.Name || have.DeletionTimestamp != nil) {
+		f.ClaimTaken = f.Acts()
+		f.block("another claim has the name %s; if it is empty, delete it first, or add --claim %s=NAME", name, f.Name)
+		return
+	}
+	p.given[name] = f.Acts() && (f.named || len(p.Only) == 0)
+	f.Claim, f.Binding = name.String(), new(f.findBinding().For(name))
+	f.Object.Spec.Claim = f.Claim
+	if f.Binding.VolumeMode == corev1.PersistentVolumeBlock {
+		f.note("its claim has the volume mode Block")
+	}
+}
+
+// planLateClaim gives a claim to a Volume that has its replicas. It returns nil if none is asked
+// for, or the volume has it.
+func (p *planner) planLateClaim(v *v1alpha1.Volume) *Volume {
+	wanted := p.Options.Claims[v.Name]
+	if wanted == (types.NamespacedName{}) || len(v.Status.Replicas) == 0 {
+		return nil
+	}
+	f := &found{Volume: &Volume{Name: v.Name, Action: Recover, Size: v.Spec.Size.String(), Object: v.DeepCopy()}, named: true}
+	switch name := p.chooseClaim(f, nil); {
+	case f.Claim == wanted.String():
+		return nil
+	case name != wanted:
+		f.block("it has a PersistentVolume, so it gets no other claim")
+	case v.InBin() || v.DeletionTimestamp != nil:
+		f.block("it is deleted; see kubectl cask undelete")
+	case !json.Valid([]byte(v.Annotations[v1alpha1.AnnotationBinding])):
+		f.block("its volume mode is not known; create its PersistentVolume and claim by hand")
+	default:
+		p.giveClaim(f, name)
+	}
+	return f.Volume
 }
 
 // claimedAt is when the volume's last claim was created. An earlier claim of that name is gone.
@@ -69,7 +106,7 @@ func (p *planner) chooseClaim(f, last *found) (name types.NamespacedName) {
 		return reserved
 	}
 	if why := f.whyNoClaim(last); why != "" {
-		f.note("it gets no claim: %s. To give it one, add --claim %s=NAMESPACE/NAME", why, f.Name)
+		f.note("it gets no claim: %s. To give it one, now or later, add --claim %s=NAMESPACE/NAME", why, f.Name)
 		return name
 	}
 	return f.newest.about.Binding.Claim()
@@ -92,14 +129,16 @@ func (f *found) whyNoClaim(last *found) string {
 }
 
 // findBinding guesses the mode of a volume without one from its content. Cask formats no block device.
-func (f *found) findBinding() pv.Binding {
-	if f.newest != nil && f.newest.about.Binding != nil {
-		return *f.newest.about.Binding
-	}
-	b := pv.Binding{FileSystem: f.best.Report.FileSystem}
-	if b.FileSystem == "" {
+func (f *found) findBinding() (b pv.Binding) {
+	switch {
+	case f.best == nil: // it is recovered already. A guess names no claim, so pv.BindingOf refuses it
+		_ = json.Unmarshal([]byte(f.Object.Annotations[v1alpha1.AnnotationBinding]), &b)
+	case f.newest != nil && f.newest.about.Binding != nil:
+		b = *f.newest.about.Binding
+	case f.best.Report.FileSystem != "":
+		b.FileSystem = f.best.Report.FileSystem
+	default:
 		b.VolumeMode = corev1.PersistentVolumeBlock
-		f.note("it has no file system that Cask knows, so its claim has the volume mode Block")
 	}
 	return b
 }

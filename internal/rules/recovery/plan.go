@@ -103,7 +103,8 @@ type Snapshot struct {
 	Handle         string `json:"handle"`
 	VolumeSnapshot string `json:"volumeSnapshot,omitempty"` // NAMESPACE/NAME
 
-	Object *v1alpha1.Snapshot `json:"-"`
+	Object     *v1alpha1.Snapshot          `json:"-"`
+	VolumeMode corev1.PersistentVolumeMode `json:"-"` // of its claim; empty: unknown
 }
 
 // Acts reports whether the plan changes the volume.
@@ -126,7 +127,7 @@ func Decide(s *State, o Options) (*Plan, error) {
 	for _, x := range s.Extents {
 		byVolume[x.Volume] = append(byVolume[x.Volume], x)
 	}
-	p := planner{State: s, Options: o, index: newIndex(s)}
+	p := planner{State: s, Options: o, index: newIndex(s), given: map[types.NamespacedName]bool{}}
 	for _, name := range slices.Sorted(maps.Keys(byVolume)) {
 		p.found = append(p.found, p.planVolume(name, byVolume[name]))
 	}
@@ -141,7 +142,11 @@ func Decide(s *State, o Options) (*Plan, error) {
 		}
 	}
 	for i := range s.Volumes {
-		if v := p.planRevival(&s.Volumes[i]); v != nil {
+		v := p.planRevival(&s.Volumes[i])
+		if v == nil || v.Action == Skip {
+			v = cmp.Or(p.planLateClaim(&s.Volumes[i]), v)
+		}
+		if v != nil {
 			plan.Volumes = append(plan.Volumes, v)
 		}
 	}
@@ -154,7 +159,8 @@ type planner struct {
 	*State
 	Options
 	index
-	found []*found // all volumes that have orphans, also those that Only leaves out
+	found []*found                      // all volumes that have orphans, also those that Only leaves out
+	given map[types.NamespacedName]bool // the claims that the plan creates
 }
 
 // index has the objects of a State by name.
@@ -163,11 +169,13 @@ type index struct {
 	claims      map[types.NamespacedName]*corev1.PersistentVolumeClaim
 	pvsOf       map[string][]*corev1.PersistentVolume // by the name of the Volume
 	snapshotsOf map[string][]*v1alpha1.Snapshot
+	// snapshotNames also gets those of the plan.
+	snapshotNames map[string]bool
 }
 
 func newIndex(s *State) index {
 	x := index{map[string]*v1alpha1.Volume{}, map[types.NamespacedName]*corev1.PersistentVolumeClaim{},
-		map[string][]*corev1.PersistentVolume{}, map[string][]*v1alpha1.Snapshot{}}
+		map[string][]*corev1.PersistentVolume{}, map[string][]*v1alpha1.Snapshot{}, map[string]bool{}}
 	for i, v := range s.Volumes {
 		x.volumes[v.Name] = &s.Volumes[i]
 	}
@@ -180,6 +188,7 @@ func newIndex(s *State) index {
 	}
 	for i, o := range s.Snapshots {
 		x.snapshotsOf[o.Spec.Volume] = append(x.snapshotsOf[o.Spec.Volume], &s.Snapshots[i])
+		x.snapshotNames[o.Name] = true
 	}
 	return x
 }

@@ -233,6 +233,67 @@ func TestObjects(t *testing.T) {
 	}
 }
 
+// TestImportedStaysImported: otherwise its xfs would not mount next to another one of that image.
+func TestImportedStaysImported(t *testing.T) {
+	w := &world{disks: disksOf("v", "r0")}
+	w.disks[0].about = description.Of(&v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationImported: "true"}}}, nil)
+	if v := w.decide(t).Volumes[0].Object; !v.Imported() {
+		t.Errorf("annotations %v", v.Annotations)
+	}
+}
+
+// TestSnapshotOfACloneStaysTemporary: no one knows of it, so it would keep the data of its volume for ever.
+func TestSnapshotOfACloneStaysTemporary(t *testing.T) {
+	for source, temporary := range map[string]string{"clone-c": "c", "daily": ""} {
+		w := &world{disks: slices.Concat(disksOf("c", "r0"), disksOf("v", "r0"))}
+		w.disks[0].about.Spec.Source, w.disks[0].about.Source = &v1alpha1.VolumeSource{Snapshot: source}, &description.Source{Volume: "v", Seq: 70}
+		w.disks[1].Report.Snapshots = []inspection.Snapshot{{Name: storedAs, Seq: 70}}
+		if s := w.decide(t).Volumes[1].Snapshots[0].Object; s.Annotations[v1alpha1.AnnotationTemporary] != temporary {
+			t.Errorf("the source %s has the annotations %v", source, s.Annotations)
+		}
+	}
+}
+
+func TestSnapshotNameIsTaken(t *testing.T) {
+	w := &world{disks: slices.Concat(disksOf("v", "r0"), disksOf("w", "r0"))}
+	w.each(func(d *disk) {
+		d.Report.Snapshots = []inspection.Snapshot{{Name: storedAs, Seq: 7}, {Name: "8" + storedAs[1:], Seq: 8}}
+		d.about.Snapshots = []description.Snapshot{{Name: "daily", StoredAs: storedAs, Epoch: 1, Seq: 7}, {Name: "weekly", StoredAs: "8" + storedAs[1:], Epoch: 1, Seq: 8}}
+	})
+	w.Snapshots = []v1alpha1.Snapshot{{ObjectMeta: metav1.ObjectMeta{Name: "daily"}, Spec: v1alpha1.SnapshotSpec{Volume: "other"}}}
+	var names []string
+	for _, v := range w.decide(t).Volumes {
+		names = append(names, v.Snapshots[0].Object.Name, v.Snapshots[1].Object.Name)
+	}
+	if want := []string{"v-7", "weekly", "w-7", "w-8"}; !slices.Equal(names, want) {
+		t.Errorf("%v, want %v", names, want)
+	}
+}
+
+// TestClaimAfterwards follows the note of a volume that is recovered without a claim.
+func TestClaimAfterwards(t *testing.T) {
+	for fileSystem, edit := range map[string]func(*disk){
+		"xfs":  func(d *disk) { d.about.Binding.FileSystem, d.about.Binding.Released = "xfs", true },
+		"ext4": func(d *disk) { d.record, d.Report.FileSystem = nil, "ext4" },
+	} {
+		w := &world{disks: disksOf("v", "r0"), Options: recovery.Options{AcceptLoss: true}}
+		edit(w.disks[0])
+		v := w.decide(t).Volumes[0].Object
+		v.Status.Replicas = []v1alpha1.VolumeReplica{{ID: "r0"}}
+		w.disks, w.Volumes, w.Options.Claims = nil, []v1alpha1.Volume{*v}, map[string]types.NamespacedName{"v": {Namespace: "shop", Name: "old"}}
+		plan := w.decide(t)
+		if len(plan.Volumes) != 1 || summarize(plan.Volumes[0]) != "Recover [] shop/old" || plan.Volumes[0].Binding.FileSystem != fileSystem {
+			t.Fatalf("%s: %+v", fileSystem, plan.Volumes)
+		}
+		p, claim := plan.Volumes[0].Binding.Objects(v)
+		w.PersistentVolumes, w.State.Claims = []corev1.PersistentVolume{*p}, []corev1.PersistentVolumeClaim{*claim}
+		w.Options.Claims["v"] = types.NamespacedName{Namespace: "other", Name: "second"}
+		if got := w.decide(t).Volumes[0]; got.Acts() {
+			t.Errorf("%s: it gets a second claim: %+v", fileSystem, got)
+		}
+	}
+}
+
 func TestTypingErrors(t *testing.T) {
 	x := disksOf("v", "r0")[0].encode()
 	for _, o := range []recovery.Options{

@@ -20,7 +20,9 @@ import (
 func (p *planner) planRevival(v *v1alpha1.Volume) *Volume {
 	plan := &Volume{Name: v.Name, Action: Revive, Size: v.Spec.Size.String(), FormerClaim: v.Spec.Claim, Object: v.DeepCopy()}
 	if b := pv.BindingOf(v); b != nil {
-		plan.Claim, plan.FormerClaim = b.Claim().String(), b.Claim().String()
+		if plan.FormerClaim = b.Claim().String(); !b.Released {
+			plan.Claim = plan.FormerClaim
+		}
 	}
 	named := p.names(v.Name, plan.FormerClaim)
 	if len(p.Only) > 0 && !named || slices.ContainsFunc(p.found, func(f *found) bool { return f.Name == v.Name }) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -16,7 +17,7 @@ import (
 
 // planSnapshots gives each snapshot in the best extent an object: without one it could never be
 // deleted. The target looks each one up by its annotations, and never takes it again.
-func (f *found) planSnapshots(existing []*v1alpha1.Snapshot) {
+func (p *planner) planSnapshots(f *found) {
 	described := map[string]description.Snapshot{}
 	if f.newest != nil {
 		for _, d := range f.newest.about.Snapshots {
@@ -31,14 +32,21 @@ func (f *found) planSnapshots(existing []*v1alpha1.Snapshot) {
 		d := described[stored.Name]
 		if d.Seq != seq {
 			epoch := int64(min(f.best.Report.History.EpochOf(stored.Seq), 1<<62)) //nolint:gosec // bounded
-			d = description.Snapshot{Name: nameBySeq(f.Name, seq), StoredAs: stored.Name, Epoch: max(epoch, 1), Seq: seq}
+			d = description.Snapshot{StoredAs: stored.Name, Epoch: max(epoch, 1), Seq: seq}
 		}
-		for _, have := range existing {
+		if d.Name == "" || p.snapshotNames[d.Name] {
+			d.Name = nameBySeq(f.Name, seq)
+		}
+		for _, have := range p.snapshotsOf[f.Name] {
 			if have.Annotations[v1alpha1.AnnotationFirstUID] == d.StoredAs || seqOf(have) == seq {
 				d.Name = have.Name
 			}
 		}
-		f.Snapshots = append(f.Snapshots, buildSnapshot(f.Name, d))
+		s := buildSnapshot(f.Name, d)
+		if f.newest != nil && f.newest.about.Binding != nil {
+			s.VolumeMode = cmp.Or(f.newest.about.Binding.VolumeMode, corev1.PersistentVolumeFilesystem)
+		}
+		p.snapshotNames[s.Name], f.Snapshots = true, append(f.Snapshots, s)
 	}
 }
 
@@ -93,10 +101,13 @@ func (p *planner) linkCopies() {
 		if from == nil {
 			continue
 		}
-		name, available := p.findSnapshot(*from)
+		snapshot, available := p.findSnapshot(*from)
 		switch source := f.Object.Spec.Source; {
-		case name != "":
-			source.Snapshot = name
+		case snapshot != nil:
+			if source.Snapshot == v1alpha1.ClonePrefix+f.Name && snapshot.UID == "" {
+				snapshot.Annotations[v1alpha1.AnnotationTemporary] = f.Name
+			}
+			source.Snapshot = snapshot.Name
 		case f.newest == nil:
 			source.Snapshot = nameBySeq(from.Volume, from.Seq)
 		}
@@ -122,11 +133,11 @@ func (f *found) findSource() *description.Source {
 	return &from
 }
 
-// findSnapshot returns the name of a snapshot, and whether it exists after this recovery.
-func (p *planner) findSnapshot(from description.Source) (name string, available bool) {
+// findSnapshot returns the object of a snapshot or nil, and whether it exists after this recovery.
+func (p *planner) findSnapshot(from description.Source) (_ *v1alpha1.Snapshot, available bool) {
 	for _, s := range p.snapshotsOf[from.Volume] {
 		if seqOf(s) == from.Seq {
-			return s.Name, true
+			return s, true
 		}
 	}
 	for _, f := range p.found {
@@ -135,9 +146,9 @@ func (p *planner) findSnapshot(from description.Source) (name string, available 
 		}
 		for _, s := range f.Snapshots {
 			if seqOf(s.Object) == from.Seq {
-				return s.Name, f.Acts() && (f.named || len(p.Only) == 0)
+				return s.Object, f.Acts() && (f.named || len(p.Only) == 0)
 			}
 		}
 	}
-	return "", false
+	return nil, false
 }

@@ -38,7 +38,7 @@ func (p *planner) planVolume(name string, extents []Extent) *found {
 		f.Object = f.buildObject()
 	}
 	f.Size = f.Object.Spec.Size.String()
-	f.planSnapshots(p.snapshotsOf[name])
+	p.planSnapshots(f)
 	if f.isDeleted() && !f.named && len(f.Snapshots) == 0 && p.volumes[name] == nil {
 		f.Action, f.Reason = Skip, "it was deleted; to get it back all the same, run: kubectl cask recover "+name
 	}

@@ -79,10 +79,12 @@ func (j *Job) recoverVolume(ctx context.Context, plan *recovery.Volume) error {
 			extents = append(extents, r.Extent)
 		}
 	}
-	// The choice begins with the object's UID, so it does not count for another one of this name.
 	next := v.DeepCopy()
-	metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1alpha1.AnnotationReplicas, string(known))
-	metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1alpha1.AnnotationAdopt, v.SearchKey()+":"+strings.Join(extents, ","))
+	if len(extents) > 0 { // else it only gets a claim
+		// The choice begins with the object's UID, so it does not count for another one of this name.
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1alpha1.AnnotationReplicas, string(known))
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, v1alpha1.AnnotationAdopt, v.SearchKey()+":"+strings.Join(extents, ","))
+	}
 	if plan.Binding != nil { // an interrupted run may have had another name
 		v.Spec.Claim = ""
 	}
@@ -122,10 +124,14 @@ func (j *Job) recoverSnapshot(ctx context.Context, s *recovery.Snapshot) error {
 		j.say("VolumeSnapshot %s exists, and is left as it is. The recovered snapshot has the handle %s.", s.VolumeSnapshot, s.Handle)
 		return nil
 	}
-	return client.IgnoreAlreadyExists(j.Client.Create(ctx, newSnapshotObject("VolumeSnapshotContent", contentName, map[string]any{
+	spec := map[string]any{
 		"driver": v1alpha1.DriverName, "deletionPolicy": "Retain", // the former policy is not known
 		"source": map[string]any{"snapshotHandle": s.Handle}, "volumeSnapshotRef": map[string]any{"namespace": namespace, "name": name},
-	})))
+	}
+	if s.VolumeMode != "" { // without it, a claim could have a node's kernel mount the snapshot of a block claim
+		spec["sourceVolumeMode"] = string(s.VolumeMode)
+	}
+	return client.IgnoreAlreadyExists(j.Client.Create(ctx, newSnapshotObject("VolumeSnapshotContent", contentName, spec)))
 }
 
 func newSnapshotObject(kind, name string, spec map[string]any) *unstructured.Unstructured {
@@ -146,7 +152,7 @@ func (j *Job) awaitServing(ctx context.Context, todo []*recovery.Volume) error {
 		var all v1alpha1.VolumeList
 		_ = j.Client.List(ctx, &all) // the next poll tries again
 		for i := range all.Items {
-			if v := &all.Items[i]; members.Writes(v) && v.Status.Holder != v1alpha1.HolderRevived {
+			if v := &all.Items[i]; (members.Writes(v) || v.Status.Asleep()) && v.Status.Holder != v1alpha1.HolderRevived {
 				delete(waiting, v.Name)
 			}
 		}

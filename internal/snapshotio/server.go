@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,9 @@ type Server struct {
 	// Yield runs the answer to a read that no application waits for. If it is nil, none waits.
 	Yield func(ctx context.Context, answer func() error) error
 	Log   *slog.Logger
+	// Remote says that it reads from an object store. A request then ends when its reader has left,
+	// so that those which were given up during an outage do not use up maxAnswers.
+	Remote bool
 
 	answers *semaphore.Weighted
 }
@@ -73,11 +77,47 @@ func (s Server) run(ctx context.Context, c *conn) {
 		return
 	}
 	c.proven.Store(true)
+	if s.Remote {
+		s.replyUntilLeft(ctx, c, p)
+		return
+	}
 	for {
 		if err := p.SetReadDeadline(time.Now().Add(idle)); err != nil {
 			return
 		}
 		if m, err := p.Receive(); err != nil || !valid(m) || s.replyInTurn(ctx, p, m) != nil {
+			return
+		}
+	}
+}
+
+// replyUntilLeft goes on receiving while it answers, and so notices the end of the connection.
+func (s Server) replyUntilLeft(ctx context.Context, c *conn, p *peer.Conn) {
+	ctx, leave := context.WithCancel(ctx)
+	requests := make(chan replication.Message)
+	var receiving sync.WaitGroup
+	defer receiving.Wait()
+	defer c.Close()
+	defer leave()
+	receiving.Go(func() { // ends with the connection
+		defer leave()
+		for m, err := p.Receive(); err == nil && valid(m); m, err = p.Receive() {
+			select {
+			case requests <- m:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	for {
+		select {
+		case m := <-requests:
+			if s.replyInTurn(ctx, p, m) != nil {
+				return
+			}
+		case <-ctx.Done():
+			return
+		case <-time.After(idle):
 			return
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/waittest"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/replication/peer"
@@ -160,4 +162,30 @@ func listen(t *testing.T) net.Listener {
 		t.Fatal(err)
 	}
 	return l
+}
+
+// TestAbandonedRequestEnds: a store that does not answer keeps nothing of the readers that have left.
+func TestAbandonedRequestEnds(t *testing.T) {
+	key := peer.NewKey()
+	only, _ := peer.SnapshotKey([]byte(key))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	reading, giveUp := context.WithCancel(t.Context())
+	var ended atomic.Bool
+	s := Server{Volume: "a", Keys: folder(t, peer.KeyFile, key), Remote: true, Log: slog.New(slog.DiscardHandler),
+		Read: func(ctx context.Context, _ history.Seq, _ []byte, _ uint64) error {
+			giveUp()
+			<-ctx.Done()
+			ended.Store(true)
+			return ctx.Err()
+		}}
+	var serving sync.WaitGroup
+	t.Cleanup(serving.Wait)
+	serving.Go(func() { _ = s.Serve(t.Context(), l) }) // ends with the test's context
+	if err := reader(t, l.Addr().String(), folder(t, peer.SourceFile, only), 7).ReadAt(reading, make([]byte, 512), 0); err == nil {
+		t.Error("the read has succeeded")
+	}
+	waittest.For(t, "the server has ended the request", ended.Load)
 }

@@ -111,7 +111,7 @@ func (b *backup) use(ctx context.Context, seq history.Seq, f func(*series.Reader
 	if err != nil {
 		return b.refuse(err)
 	}
-	if err = f(reader); err == nil || errors.Is(err, block.ErrMedium) || errors.Is(err, block.ErrRange) {
+	if err = f(reader); err == nil || ctx.Err() != nil || errors.Is(err, block.ErrMedium) || errors.Is(err, block.ErrRange) {
 		return err
 	}
 	if !errors.Is(err, bucket.ErrUnavailable) { // new credentials may help; and probes must learn of an expiry

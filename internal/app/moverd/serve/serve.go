@@ -58,7 +58,7 @@ func Run(ctx context.Context, env *task.Env) (any, error) {
 	defer cancel()
 	opening.Go(func() { b.keepOpen(ctx) }) // ends with ctx
 	return nil, snapshotio.Server{Volume: t.Backup, Keys: peer.Keys{Dir: filepath.Join(env.Secrets, mover.PeersDir)},
-		Read: b.read, Allocated: b.listAllocated, Changed: refuseChanges, Yield: limitCopy(env.Store), Log: env.Log}.Serve(ctx, l)
+		Read: b.read, Allocated: b.listAllocated, Changed: refuseChanges, Yield: limitCopy(env.Store), Remote: true, Log: env.Log}.Serve(ctx, l)
 }
 
 // bytesPerRead is the bandwidth that one read of a copy, of 1 MiB, uses in a quarter of a second.

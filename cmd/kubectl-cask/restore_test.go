@@ -198,6 +198,15 @@ func TestRestoreInNewCluster(t *testing.T) {
 	says(restoring+"odd/p", "error", "cannot be the namespace and name")
 	says(restoring+"half/p", "error", "1 of the 2", "--only")
 	says(restoring+"data/p --name x", "error", "--suffix")
+	free := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "free"}, Spec: corev1.PersistentVolumeSpec{StorageClassName: "cask",
+		Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, VolumeMode: new(corev1.PersistentVolumeBlock),
+		AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: v1alpha1.DriverName, VolumeHandle: "other"}}}}
+	must(t, s.Create(t.Context(), free))
+	says(restoring+"one/p --dry-run", "error", "free PersistentVolume free")
+	free.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "reserved"}
+	must(t, s.Update(t.Context(), free))
+	says(restoring+"one/p --dry-run --name reserved", "error", "free PersistentVolume free")
 	s.kubectl(t, says(restoring+"one/p --dry-run", "deletionPolicy: Retain", "sourceVolumeMode: Block"), "create --dry-run=server -f -")
 	says(restoring+"one/p --timeout 3s", "error", "no claim was created")
 	s.wantRestored(t)

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,11 +9,13 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -49,7 +52,15 @@ func (c Claims) Check(ctx context.Context) error {
 			own = append(own, class.Name)
 		}
 	}
+	var volumes corev1.PersistentVolumeList
+	if err := c.Client.List(ctx, &volumes); err != nil {
+		return fmt.Errorf("list PersistentVolumes: %w", err)
+	}
 	for _, item := range c.Items {
+		if i := slices.IndexFunc(volumes.Items, item.couldBindTo); i >= 0 {
+			return fmt.Errorf("claim %s could be bound to the free PersistentVolume %s, and would have that data in place of the backup's; "+
+				"give that volume another claim, or choose another --storage-class", item.claimName(), volumes.Items[i].Name)
+		}
 		if class := *item.Claim.Spec.StorageClassName; !slices.Contains(own, class) {
 			return fmt.Errorf("claim %s: Cask has no StorageClass %q in this cluster; choose one of %q with --storage-class", item.claimName(), class, own)
 		}
@@ -58,6 +69,16 @@ func (c Claims) Check(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// couldBindTo: Kubernetes prefers a free PersistentVolume to a new one, whatever the claim's dataSource is.
+func (i Item) couldBindTo(p corev1.PersistentVolume) bool {
+	want := i.Claim.Spec
+	if ref := p.Spec.ClaimRef; ref != nil {
+		return ref.UID == "" && ref.Namespace+"/"+ref.Name == i.claimName()
+	}
+	return cmp.Or(p.Annotations[corev1.BetaStorageClassAnnotation], p.Spec.StorageClassName) == *want.StorageClassName &&
+		ptr.Equal(p.Spec.VolumeMode, want.VolumeMode) && p.Spec.Capacity.Storage().Cmp(*want.Resources.Requests.Storage()) >= 0
 }
 
 func (c Claims) checkItem(ctx context.Context, item Item) error {

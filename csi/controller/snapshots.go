@@ -213,7 +213,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, q *csi.DeleteSnapshotReques
 }
 
 // deleteUnready deletes the Snapshot that had an ID before its Volume was lost, recovered or revived.
-// Kubernetes does not ask again, and the object would keep the volume's data for ever.
+// Kubernetes does not ask again, and the object would keep the volume's data forever.
 func (s *Server) deleteUnready(ctx context.Context, id string) error {
 	var all v1alpha1.SnapshotList
 	if err := s.opt.Client.List(ctx, &all); err != nil {

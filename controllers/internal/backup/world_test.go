@@ -230,7 +230,7 @@ func (w *world) check() {
 	}
 	for point, deleted := range w.points {
 		if !deleted.IsZero() && !w.asked[point] {
-			w.Fatalf("nobody has deleted %s", point)
+			w.Fatalf("no one has deleted %s", point)
 		}
 	}
 }

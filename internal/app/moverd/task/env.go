@@ -56,7 +56,7 @@ func (e *Env) DecodeTask(into any) error {
 }
 
 // Publish sets the function that answers requests for the status. Other goroutines call it.
-// Whoever may read metrics can read its answer, so that must have no secret.
+// Anyone who may read metrics can read its answer, so that must have no secret.
 func (e *Env) Publish(status func() any) { e.status.Store(&status) }
 
 func (e *Env) serveStatus(w http.ResponseWriter, _ *http.Request) {

@@ -242,7 +242,7 @@ func TestImportedStaysImported(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfACloneStaysTemporary: no one knows of it, so it would keep the data of its volume for ever.
+// TestSnapshotOfACloneStaysTemporary: no one knows of it, so it would keep the data of its volume indefinitely.
 func TestSnapshotOfACloneStaysTemporary(t *testing.T) {
 	for source, temporary := range map[string]string{"clone-c": "c", "daily": ""} {
 		w := &world{disks: slices.Concat(disksOf("c", "r0"), disksOf("v", "r0"))}

@@ -141,6 +141,9 @@ func brokenInto(s *site) {
 	s.overwrite(seriesName+"/manifests/999999999999", []byte("ransom"))
 	s.want(errorOf(s.open().State(s.ctx)), series.ErrDamaged)
 
+	if s.server.Kind == s3test.Versity { // it changes the time of a version when that gets a successor
+		return
+	}
 	rescued := newSite(s.T, s.server, s3test.BucketOptions{})
 	rescued.key, rescued.points = s.key, s.points
 	s.copyAsOf(before, rescued)

@@ -160,6 +160,9 @@ func (r *read) plan(ctx context.Context, from *Reader) (byPart [][]placed, err e
 }
 
 func (r *read) fromPart(ctx context.Context, blocks []placed) error {
+	if first, last := blocks[0].Frame, blocks[len(blocks)-1].Frame; first != last { // a part is in the order of the volume
+		defer r.objects.parts.Expect(first.Object, min(max(0, int64(last.Offset)-int64(first.Offset)), int64(len(r.p))))()
+	}
 	var content []byte
 	var err error
 	for i, b := range blocks {

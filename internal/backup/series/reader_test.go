@@ -44,10 +44,29 @@ func TestSequentialReadsMakeFewRequests(t *testing.T) {
 		t.Errorf("%d requests for %d bytes", calls, moved)
 	}
 
+	// A real store takes time to answer, so the parallel reads of a copy take turns with each frame.
+	r, before = f.open("second"), f.bucket.Traffic()
+	const readers, frame = 4, index.FrameBlocks * BlockSize
+	for n := range d.size / frame {
+		round, turn := n/readers, n%readers
+		f.must(r.ReadAt(t.Context(), make([]byte, frame), (round*frame/mib*readers+turn)*mib+round*frame%mib))
+	}
+	after = f.bucket.Traffic()
+	if calls, moved := after.Calls-before.Calls, after.Downloaded-before.Downloaded; calls > 80 || moved > 40*mib {
+		t.Errorf("in turns: %d requests for %d bytes", calls, moved)
+	}
+
 	r, before = f.open("second"), f.bucket.Traffic()
 	f.must(r.ReadAt(t.Context(), make([]byte, 4096), 20*mib))
 	if moved := f.bucket.Traffic().Downloaded - before.Downloaded; moved > mib {
 		t.Errorf("one random read moved %d bytes", moved)
+	}
+	r = f.open("first")
+	f.must(r.ReadAt(t.Context(), make([]byte, 4096), 20*mib))
+	before = f.bucket.Traffic()
+	f.must(r.ReadAt(t.Context(), make([]byte, 2*mib), 24*mib))
+	if calls := f.bucket.Traffic().Calls - before.Calls; calls > 3 {
+		t.Errorf("one long read made %d requests", calls)
 	}
 }
 

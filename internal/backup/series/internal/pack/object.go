@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,7 +16,7 @@ import (
 const (
 	pageSize    = 64 << 10
 	requestSize = 2 << 20 // longer downloads are split, and run in parallel
-	maxSkipped  = 4       // pages that a reader may skip and still count as sequential
+	aheadPerUse = 2       // bytes that may be read ahead for each byte that was used
 )
 
 type pageKey struct {
@@ -25,8 +26,9 @@ type pageKey struct {
 
 // object is the ciphertext of one copy of a pack, as an io.ReaderAt for age.
 type object struct {
-	reader *Reader
-	key    string
+	reader   *Reader
+	key      string
+	expected atomic.Int64 // bytes; see Reader.Expect
 
 	turn      chan struct{} // a lock for the fields below, which a context can stop waiting for
 	download  func(first, count int64) ([]byte, error)
@@ -34,8 +36,8 @@ type object struct {
 	plaintext io.ReaderAt // nil: not open
 	size      int64
 	opening   uint64 // unique for each call of open, so that it sees no pages from before
-	next      int64  // the page after the last download
-	window    int64  // pages to read ahead
+	window    int64  // pages to read ahead, at most
+	credit    int64  // bytes that may still be read ahead
 	lastSeen  int64  // reader.downloaded after the last download
 }
 
@@ -57,7 +59,7 @@ func (o *object) open(ctx context.Context) error {
 	if size > MaxSize || min(size, pageSize) != uint64(len(data)) {
 		return errors.New("its size differs from the one in its header")
 	}
-	o.size, o.opening, o.next, o.window = int64(size), o.reader.serial.Add(1), -1, 0
+	o.size, o.opening = int64(size), o.reader.serial.Add(1)
 	o.keep(0, data)
 	return nil
 }
@@ -69,31 +71,40 @@ func (o *object) ReadAt(p []byte, off int64) (int, error) {
 		page := at / pageSize
 		data, ok := o.reader.pages.Get(pageKey{o.opening, page})
 		if !ok {
-			count := (off+int64(len(p))-1)/pageSize - page + 1 + o.readAhead(page)
+			count := o.countPages(page, (off+int64(len(p))-1)/pageSize-page+1)
 			if data, o.storeErr = o.download(page, count); o.storeErr != nil {
 				return n, o.storeErr
 			}
 			o.keep(page, data)
-			o.next, o.lastSeen = page+count, o.reader.downloaded.Add(int64(len(data)))
+			o.lastSeen = o.reader.downloaded.Add(int64(len(data)))
 		}
 		n += copy(p[n:], data[at%pageSize:])
 	}
+	o.credit = min(o.credit+aheadPerUse*int64(len(p)), o.reader.cacheSize/4)
 	return len(p), nil
 }
 
-// readAhead returns how many more pages to download. The window doubles while an object is read in order. It shrinks
-// when so many objects are read at once that their pages would leave the cache before they are used.
-func (o *object) readAhead(page int64) int64 {
+// countPages returns how many pages to download, from one that is missing up to one that is cached.
+//
+// It reads ahead what is expected, or in proportion to what was used, in whatever order: the reads of a copy run in
+// parallel, and take turns. The window shrinks when so many objects are read at once that their pages would leave
+// the cache before they are used.
+func (o *object) countPages(first, needed int64) int64 {
 	others, cache := o.reader.downloaded.Load()-o.lastSeen, o.reader.cacheSize
 	switch {
-	case page < o.next || page > o.next+maxSkipped:
-		o.window = 0
 	case o.window > 0 && others > cache/2:
 		o.window /= 2
 	case o.window == 0 || others < cache/4:
 		o.window = min(2*o.window+2, cache/4/pageSize)
 	}
-	return o.window
+	count, ahead := int64(1), max(min(o.window, o.credit/pageSize), min(o.expected.Load(), cache/4)/pageSize)
+	for ; count < needed+ahead; count++ {
+		if _, cached := o.reader.pages.Get(pageKey{o.opening, first + count}); cached {
+			break
+		}
+	}
+	o.credit = max(0, o.credit-max(0, count-needed)*pageSize)
+	return count
 }
 
 func (o *object) getPages(ctx context.Context, first, count int64) ([]byte, error) {

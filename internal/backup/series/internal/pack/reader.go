@@ -13,7 +13,7 @@ import (
 
 const maxOpen = 256 // objects; each holds one decrypted chunk of 64 KiB
 
-// Reader reads frames. It caches the bytes that it has downloaded, and reads ahead in objects that are read in order.
+// Reader reads frames. It caches the bytes that it has downloaded, and reads ahead in objects that are used much.
 type Reader struct {
 	place      Place
 	identities []age.Identity
@@ -40,13 +40,23 @@ func (r *Reader) Read(ctx context.Context, ref Ref) (frame []byte, err error) {
 	return frame, err
 }
 
+// Expect says that the caller will read that many adjacent bytes of a pack before it calls done. They then take one request.
+func (r *Reader) Expect(id ID, bytes int64) (done func()) {
+	o := r.object(r.place.Keys(id)[0])
+	o.expected.Add(bytes)
+	return func() { o.expected.Add(-bytes) }
+}
+
+func (r *Reader) object(key string) *object {
+	return r.objects.Add(key, &object{reader: r, key: key, turn: make(chan struct{}, 1)}, 1)
+}
+
 func (r *Reader) readCopy(ctx context.Context, key string, ref Ref) ([]byte, error) {
 	if ref.Length == 0 || ref.Length > maxCompressed {
 		return nil, damaged(key, errors.New("the index has an impossible length for a frame"))
 	}
-	o := r.objects.Add(key, &object{reader: r, key: key, turn: make(chan struct{}, 1)}, 1)
 	compressed := make([]byte, ref.Length)
-	if err := o.read(ctx, compressed, int64(ref.Offset)); err != nil {
+	if err := r.object(key).read(ctx, compressed, int64(ref.Offset)); err != nil {
 		return nil, err
 	}
 	frame, err := decoder().DecodeAll(compressed, nil)
@@ -94,7 +104,7 @@ func (o *object) decrypt(ctx context.Context, p []byte, off int64) error {
 		if err != nil {
 			return err
 		}
-		o.plaintext, o.next, o.window = plaintext, 1, 0
+		o.plaintext, o.window, o.credit = plaintext, 0, 0
 	}
 	if n, err := o.plaintext.ReadAt(p, off); n < len(p) {
 		return errors.Join(io.ErrUnexpectedEOF, err)

@@ -12,7 +12,7 @@ import (
 
 // A write reads the index of a segment if that is at most this share of the blocks to compare with it.
 // Sending a few unchanged blocks costs less than that, and keeps the work in proportion to the change.
-const lookupShare = 4
+const lookupShare = 8
 
 // segmentWrite changes one segment.
 type segmentWrite struct {

@@ -70,7 +70,7 @@ func New(b bucket.Bucket, name string, options Options) (*Series, error) {
 		return nil, fmt.Errorf("%w: objects cannot be locked for %v", ErrInvalid, options.Lock)
 	}
 	return &Series{bucket: b, name: name, options: options,
-		tuning: tuning{partSize: 16 << 20, indexSize: 4 << 20, checkpointBytes: 1 << 30, lookupAllowance: 4 << 20}}, nil
+		tuning: tuning{partSize: 16 << 20, indexSize: 4 << 20, checkpointBytes: 1 << 30, lookupAllowance: 1 << 20}}, nil
 }
 
 // Names lists the directories of a bucket that may be series, in order. For other directories State gives [ErrNoSeries].

@@ -2,6 +2,7 @@ package series
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -241,6 +242,36 @@ func TestMovedBytesStayCloseToTheChange(t *testing.T) {
 		t.Fail()
 	}
 	f.wantIntact("p80", d)
+}
+
+// TestDownloadsCountAsMoved: with 2% of the blocks changed, the old index has a seventh of the bytes of the change.
+func TestDownloadsCountAsMoved(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long test: hashes 1 GiB")
+	}
+	f := newFixture(t, buckettest.Options{})
+	d := newDisk(gib)
+	first := d.request("first")
+	first.Members[0].Allocated = nil
+	first.Members[0].Data = readerFunc(func(_ context.Context, p []byte, off uint64) error { // it takes little space
+		clear(p)
+		for at := 0; at < len(p); at += BlockSize {
+			binary.BigEndian.PutUint64(p[at:], off+uint64(at)+1)
+		}
+		return nil
+	})
+	f.write(first)
+	for n := uint64(0); n < gib/BlockSize; n += 50 {
+		d.write(n, 1)
+	}
+	f.series = f.cluster("a")
+	before := f.bucket.Traffic()
+	changed := float64(f.write(d.request("second")).Stats.Changed)
+	after := f.bucket.Traffic()
+	up, down := float64(after.Uploaded-before.Uploaded)/changed, float64(after.Downloaded-before.Downloaded)/changed
+	if t.Logf("uploaded %.3f and downloaded %.3f times the change", up, down); up+down > 1.1 {
+		t.Fail()
+	}
 }
 
 func TestSmallChangeOfLargeVolumeReadsLittle(t *testing.T) {

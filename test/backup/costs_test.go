@@ -26,7 +26,7 @@ func TestCosts(t *testing.T) {
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
-	fmt.Fprintln(table, "volume\tstep\ttool\tdata MB\tmoved MB\tmoved:data\tseconds\tCPU seconds\tMB/s\tpeak MiB")
+	fmt.Fprintln(table, "volume\tstep\ttool\tdata MB\tup MB\tdown MB\tmoved:data\tseconds\tCPU seconds\tMB/s\tpeak MiB")
 	records := *mib << 20 / recordSize
 	for _, w := range []workload{
 		{kind: "random", records: records, fill: fillRandom, changes: []int{records / 50}},
@@ -99,8 +99,8 @@ func (w workload) measure(t *testing.T, table io.Writer) {
 				continue
 			}
 			u, data := tool.measure(t, cmd), float64(records*recordSize)
-			fmt.Fprintf(table, "%v\t%s\t%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t%d\n", w, name, tool.name,
-				data/1e6, float64(u.moved)/1e6, float64(u.moved)/data, u.wall.Seconds(), u.cpu.Seconds(), data/1e6/u.wall.Seconds(), u.peak>>20)
+			fmt.Fprintf(table, "%v\t%s\t%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t%d\n", w, name, tool.name,
+				data/1e6, float64(u.up)/1e6, float64(u.down)/1e6, float64(u.up+u.down)/data, u.wall.Seconds(), u.cpu.Seconds(), data/1e6/u.wall.Seconds(), u.peak>>20)
 			if (s.Action == restore || s.Action == catchUp) && summarize(t, s.Image) != summarize(t, volume.Name()) {
 				t.Errorf("%s: %s has made another image", name, tool.name)
 			}

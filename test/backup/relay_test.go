@@ -15,7 +15,7 @@ import (
 type relay struct {
 	config      bucket.Config // through the relay
 	connections sync.WaitGroup
-	moved       atomic.Int64
+	up, down    atomic.Int64
 }
 
 func newRelay(t *testing.T, config bucket.Config) *relay {
@@ -36,21 +36,21 @@ func newRelay(t *testing.T, config bucket.Config) *relay {
 				_ = client.Close() // the tool reports it
 				continue
 			}
-			r.connections.Go(func() { r.pass(server, client) })
-			r.connections.Go(func() { r.pass(client, server) })
+			r.connections.Go(func() { pass(server, client, &r.up) })
+			r.connections.Go(func() { pass(client, server, &r.down) })
 		}
 	})
 	return r
 }
 
-func (r *relay) pass(to, from net.Conn) {
+func pass(to, from net.Conn, count *atomic.Int64) {
 	n, _ := io.Copy(to, from) // it ends when either side has gone
-	r.moved.Add(n)
+	count.Add(n)
 	_ = to.Close()
 }
 
 // take returns the bytes since its last call. The tool must have ended.
-func (r *relay) take() int64 {
+func (r *relay) take() (up, down int64) {
 	r.connections.Wait()
-	return r.moved.Swap(0)
+	return r.up.Swap(0), r.down.Swap(0)
 }

@@ -48,8 +48,8 @@ const (
 )
 
 type usage struct {
-	wall, cpu   time.Duration
-	peak, moved int64 // bytes of memory; bytes to and from the server
+	wall, cpu      time.Duration
+	peak, up, down int64 // bytes of memory; bytes to and from the server
 }
 
 func (tl tool) measure(t *testing.T, cmd *exec.Cmd) usage {
@@ -57,9 +57,10 @@ func (tl tool) measure(t *testing.T, cmd *exec.Cmd) usage {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", tl.name, err, out)
 	}
-	state := cmd.ProcessState
+	state, wall := cmd.ProcessState, time.Since(start)
+	up, down := tl.relay.take()
 	// Linux counts the memory of this process at the time of the start, too. So TestCosts holds no data.
-	return usage{time.Since(start), state.UserTime() + state.SystemTime(), state.SysUsage().(*syscall.Rusage).Maxrss << 10, tl.relay.take()}
+	return usage{wall, state.UserTime() + state.SystemTime(), state.SysUsage().(*syscall.Rusage).Maxrss << 10, up, down}
 }
 
 // onOneCore gives the program the keys of the bucket, and nothing else of the environment.
@@ -213,7 +214,7 @@ func (j job) read(ctx context.Context, s *series.Series, file *os.File) error {
 }
 
 func copyListed(ctx context.Context, file *os.File, reader *series.Reader, list series.Lister) error {
-	const chunkSize, readers = 1 << 20, 4
+	const chunkSize, readers = 1 << 20, 16 // as in the copy of a restored volume
 	buffers := make(chan []byte, readers)
 	for range readers {
 		buffers <- make([]byte, chunkSize)

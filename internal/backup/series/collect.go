@@ -133,8 +133,8 @@ func (c *collection) sweep(ctx context.Context, h *head, used survey) error {
 	})
 }
 
-// RenewLocks locks all that the points need for Options.Lock from now on. It reads the whole index, and makes one
-// request for each object. An object stays locked only if this is called more often than locks end.
+// RenewLocks locks all that the points need for Options.Lock from now on. It reads the whole index, and makes up to
+// three requests for each object. An object stays locked only if this is called more often than locks end.
 func (s *Series) RenewLocks(ctx context.Context) error {
 	if s.options.Lock == 0 {
 		return nil

@@ -295,9 +295,13 @@ func (c *cluster) provision(ctx context.Context) error {
 		case err != nil:
 		case pvc.Spec.VolumeName == "":
 			err = c.bind(ctx, pvc, size)
+		case awaitsNode(pvc):
 		case c.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, v) == nil && v.Spec.Size.Cmp(size) < 0:
 			v.Spec.Size = size
-			err = c.Update(ctx, v)
+			if err = c.Update(ctx, v); err == nil && v.Spec.Attachment == nil {
+				pvc.Status.AllocatedResourceStatuses = nodeResizePending
+				err = c.Status().Update(ctx, pvc)
+			}
 		}
 	}
 	return err

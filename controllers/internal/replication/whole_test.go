@@ -397,8 +397,10 @@ func TestWholePathWithFaults(t *testing.T) {
 	a.awaitReason("NoConditionalWrites")
 	a.reconnect()
 	b.awaitPoint(a.publish())
+	a.resize(d, "data", 18*mib)
+	b.awaitPoint(a.publish())
 
-	t.Log("the standby is far behind: its point has expired, a claim has grown, and one is new")
+	t.Log("the standby is far behind: its point has expired, a claim has grown again, and one is new")
 	b.cutOff()
 	a.resize(d, "data", 20*mib)
 	a.resize(d, "more", 2*mib)

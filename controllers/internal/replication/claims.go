@@ -111,15 +111,21 @@ func (p *pass) isOurs(c claim) bool {
 	return p.isMarked(c) || c.volume.Labels[v1alpha1.LabelReplication] == p.label
 }
 
+// follows reports whether this site writes points into its claims. A promotion does that once more.
+func (p *pass) follows() bool {
+	t := p.st.Takeover
+	return p.st.Phase == v1alpha1.PhaseStandby || p.st.Phase == v1alpha1.PhasePromoting && t.Phase == v1alpha1.PhaseStandby && !t.Applied
+}
+
 // isDiverged reports whether following the store would overwrite data that only this claim has.
 func (p *pass) isDiverged(c claim) bool {
 	if c.volume.Withheld() == v1alpha1.PhaseStandby || p.hasOtherReplication(c.volume) {
 		return false
 	}
-	switch p.st.Phase {
-	case v1alpha1.PhaseStandby, v1alpha1.PhaseRefused, v1alpha1.PhaseSuperseded:
+	switch phase := p.st.Phase; {
+	case p.follows(), phase == v1alpha1.PhaseRefused, phase == v1alpha1.PhaseSuperseded:
 		return !p.isHandedOver(c) && (p.isMarked(c) || p.inHead(c) && !neverUsed(c.volume))
-	case v1alpha1.PhaseResyncing:
+	case phase == v1alpha1.PhaseResyncing:
 		entry := p.findEntry(c.pvc.Name)
 		return entry != nil && entry.Diverged && entry.Volume == c.volume.Name
 	}
@@ -129,7 +135,7 @@ func (p *pass) isDiverged(c claim) bool {
 // isHandedOver reports whether the store got all of a claim when this site was demoted.
 func (p *pass) isHandedOver(c claim) bool {
 	point := p.st.Point
-	return p.st.Phase == v1alpha1.PhaseStandby && c.volume.Withheld() == v1alpha1.PhaseDemoting && hasMember(point, c) &&
+	return p.follows() && c.volume.Withheld() == v1alpha1.PhaseDemoting && hasMember(point, c) &&
 		point.Released && point.Purpose == v1alpha1.PurposePublish
 }
 

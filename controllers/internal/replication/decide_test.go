@@ -72,6 +72,21 @@ func TestPlannedFailoverLosesNothing(t *testing.T) {
 	}
 }
 
+func TestClaimThatMissesTheLastPointIsReported(t *testing.T) {
+	w, a, _ := startSites(t)
+	a.detach()
+	a.ask(demote)
+	for a.status().Round == nil || !a.status().Round.Released {
+		w.run(1)
+	}
+	a.addClaim("late")
+	w.run(10)
+	a.expect(v1alpha1.PhaseStandby, "ClaimHasData")
+	a.ask(resync)
+	w.run(10)
+	a.expect(v1alpha1.PhaseStandby, "Replicating")
+}
+
 func TestDemotionIsTakenBack(t *testing.T) {
 	w, a, b := startSites(t)
 	a.ask(demote)
@@ -257,6 +272,46 @@ func TestUsedClaimIsNotOverwritten(t *testing.T) {
 	b.ask(resync)
 	w.run(30)
 	w.expectSame(a, b)
+}
+
+// The standby has a used claim, and the primary publishes one of that name during the promotion.
+func TestPromotionOverwritesNoUsedClaim(t *testing.T) {
+	w, a, b := startSites(t)
+	b.addClaim("more")
+	b.attach()
+	b.write(0)
+	b.detach()
+	own := b.volumes["more"].content
+	b.ask(force)
+	b.reconcile(always)
+	a.addClaim("more")
+	for len(w.bucket.head().Members) < 3 {
+		w.now = w.now.Add(time.Second)
+		a.reconcile(always)
+		a.runTargets()
+		a.runMover()
+	}
+	w.run(20)
+	b.expect(v1alpha1.PhaseStandby, "ClaimHasData")
+	b.ask(resync)
+	w.run(10)
+	b.ask(promote)
+	w.run(20)
+	if b.expect(v1alpha1.PhasePrimary, "Replicating"); !b.isSaved("more", own) {
+		t.Error("no VolumeSnapshot has the claim")
+	}
+}
+
+func TestPromotionRightAfterDemotion(t *testing.T) {
+	w, a, _ := startSites(t)
+	a.detach()
+	a.ask(demote)
+	for a.status().Phase != v1alpha1.PhaseStandby {
+		w.run(1)
+	}
+	a.ask(local)
+	w.run(20)
+	a.expect(v1alpha1.PhasePrimary, "Replicating")
 }
 
 func TestOtherNamespaceNeedsConsent(t *testing.T) {

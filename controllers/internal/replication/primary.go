@@ -62,7 +62,8 @@ func (p *pass) checkOwner() bool {
 		p.orderTakeover()
 		p.problem("TakingOver", "site %s may still serve its claims until the store has recorded the promotion", p.head.Owner)
 	case p.behind:
-		p.problem("StoreWentBack", "the store has lost points, and names site %s as the owner again; run kubectl cask promote --force to take it back", p.head.Owner)
+		p.problem("StoreWentBack", "the store has lost points, and names site %s as the owner; run kubectl cask promote --force to take it back, "+
+			"or delete this Replication and create it again to give way to that site", p.head.Owner)
 	case p.wasOwner():
 		p.enter(v1alpha1.PhaseSuperseded)
 		p.st.Takeover = nil

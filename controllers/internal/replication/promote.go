@@ -22,6 +22,8 @@ func (p *pass) runPromotion() {
 	case !p.settleStandbys():
 	case t.Local:
 		p.applyOwnPoint()
+	case len(p.filterClaims(p.isDiverged)) > 0: // it has come since the request
+		p.abortPromotion("a claim has been used at this site; run kubectl cask resync, and promote again")
 	default:
 		p.servePull()
 		if members := p.prepareMembers(); members != nil && p.isDue() {

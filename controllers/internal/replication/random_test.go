@@ -3,6 +3,7 @@ package replication
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -22,14 +23,15 @@ func TestTwoSites(t *testing.T) {
 		runs = 40
 	}
 	for i := range runs {
-		w := newWorld(t)
-		w.log("run %d", i)
-		d := &driver{world: w, rng: rand.New(rand.NewPCG(seed, i))}
-		w.run(1)
-		for range 1500 {
-			d.step(w.sites[d.rng.IntN(2)])
-		}
-		w.heal()
+		t.Run(strconv.FormatUint(i, 10), func(t *testing.T) {
+			w := newWorld(t)
+			d := &driver{world: w, rng: rand.New(rand.NewPCG(seed, i))}
+			w.run(1)
+			for range 1500 {
+				d.step(w.sites[d.rng.IntN(2)])
+			}
+			w.heal()
+		})
 	}
 }
 
@@ -163,6 +165,10 @@ func (w *world) heal() {
 		if b.status().Phase == v1alpha1.PhaseStandby && b.reason() == "Replicating" && a.reason() == "Replicating" {
 			break
 		}
+		if b.status().Phase == v1alpha1.PhasePrimary && b.reason() == "StoreWentBack" {
+			b.createReplication(v1alpha1.RolePrimary)
+			w.run(5)
+		}
 		b.ask(v1alpha1.ReplicationRequest{Action: v1alpha1.ActionResync})
 		if w.run(20); b.status().Phase == v1alpha1.PhasePrimary && a.status().Phase != v1alpha1.PhasePrimary {
 			a, b = b, a
@@ -182,6 +188,11 @@ func (w *world) heal() {
 func (s *site) becomePrimary(head *orders.Head) {
 	q := v1alpha1.ReplicationRequest{Action: v1alpha1.ActionPromote, Force: true}
 	switch phase := s.status().Phase; {
+	case phase == v1alpha1.PhaseStandby && s.reason() == "ClaimHasData":
+		s.detach()
+		s.run(2)
+		s.ask(v1alpha1.ReplicationRequest{Action: v1alpha1.ActionResync})
+		s.run(10)
 	case phase == v1alpha1.PhasePrimary && s.reason() == "ClaimCount":
 		s.addClaim("new")
 	case phase == v1alpha1.PhaseStandby && s.reason() != "Replicating", phase == v1alpha1.PhasePromoting:

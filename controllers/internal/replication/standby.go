@@ -25,6 +25,9 @@ func (p *pass) runStandby() {
 	if !settled || !p.mayFollow() {
 		return
 	}
+	for _, c := range p.filterClaims(p.isDiverged) { // also one that the point lacks: it blocks a promotion
+		p.reportDiverged(c)
+	}
 	if p.holds() {
 		p.problem("OwnsSeries", "the store names this site as the owner, so no other one publishes; run kubectl cask promote")
 		return
@@ -50,7 +53,7 @@ func (p *pass) settleStandbys() bool {
 		switch standby := c.volume.Withheld() == v1alpha1.PhaseStandby; {
 		case p.isHandedOver(c), standby && hasMember(p.st.Point, c):
 			settled = p.withhold(c.volume, v1alpha1.PhaseStandby) && settled
-		case standby && p.head != nil && p.st.Point != nil && p.st.Point.ID == p.head.ID:
+		case standby && p.head != nil && p.st.Point != nil && p.st.Point.ID == p.head.ID && !p.inHead(c):
 			p.dismiss(c.volume)
 		}
 	}
@@ -101,7 +104,7 @@ func (p *pass) prepareMember(m orders.Member) *v1alpha1.Volume {
 	case p.hasOtherReplication(c.volume):
 		p.problem("ClaimUnfit", "claim %s belongs to another Replication", name)
 	case p.isDiverged(*c):
-		p.problem("ClaimHasData", "claim %s has been used at this site; run kubectl cask resync, which keeps its data in a snapshot", name)
+		p.reportDiverged(*c)
 	case !p.withhold(c.volume, v1alpha1.PhaseStandby), c.volume.InUse():
 	case c.volume.Status.Size == nil || c.volume.CurrentSize() < m.Bytes:
 		p.expandClaim(c, m.Bytes)
@@ -112,6 +115,10 @@ func (p *pass) prepareMember(m orders.Member) *v1alpha1.Volume {
 		return c.volume
 	}
 	return nil
+}
+
+func (p *pass) reportDiverged(c claim) {
+	p.problem("ClaimHasData", "claim %s has been used at this site; run kubectl cask resync, which keeps its data in a snapshot", c.pvc.Name)
 }
 
 func (p *pass) createClaim(m orders.Member) {

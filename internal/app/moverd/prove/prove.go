@@ -44,7 +44,7 @@ func verify(ctx context.Context, s *series.Series, t proof.VerifyTask) (proof.Ve
 	return describe(t, state, report), err
 }
 
-// describe counts a point that the series lacks as damaged.
+// describe counts a point that the series lacks, or will let expire, as damaged.
 func describe(t proof.VerifyTask, state series.State, report series.Report) proof.Verification {
 	result, exists, damaged := proof.Verification{Bytes: report.Bytes}, map[string]bool{}, map[string]bool{}
 	for _, p := range state.Points {
@@ -56,7 +56,7 @@ func describe(t proof.VerifyTask, state series.State, report series.Report) proo
 		}
 	}
 	for i, point := range t.Points {
-		if _, known := exists[point]; !known || slices.ContainsFunc(report.Damage, func(d series.Damage) bool { return d.Point == point }) {
+		if !exists[point] || slices.ContainsFunc(report.Damage, func(d series.Damage) bool { return d.Point == point }) {
 			result.Damaged, damaged[point] = result.Damaged.With(i), true
 		}
 	}
@@ -65,7 +65,7 @@ func describe(t proof.VerifyTask, state series.State, report series.Report) proo
 	case len(report.DamagedObjects) > 0:
 		result.Detail = fmt.Sprintf("missing or corrupt objects of the series: %d, such as %s", len(report.DamagedObjects), report.DamagedObjects[0])
 	default:
-		result.Detail = "the newest intact manifest of the series does not name it"
+		result.Detail = "the newest intact manifest of the series does not name it, or has it as deleted"
 	}
 	return result
 }

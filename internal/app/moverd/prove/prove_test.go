@@ -109,6 +109,11 @@ func TestVerify(t *testing.T) {
 	s.backUp("b")
 	s.expectDamage(proof.Whole, []string{"a", "b"}, "")
 	s.expectDamage(1, []string{"a", "lost", "b"}, "", "lost")
+	s.backUp("deleted") // and its Backup has come back with an older state of the cluster
+	of, err := task.NewEnv(s.input).OpenSeries("v")
+	s.must(err)
+	s.must(of.Delete(t.Context(), "deleted"))
+	s.expectDamage(1, []string{"a", "deleted"}, "", "deleted")
 
 	data, err := s.bucket.Get(t.Context(), part, 64<<20)
 	s.must(err)

@@ -58,7 +58,7 @@ func (s *member) listen(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	return snapshotio.Server{Volume: s.Volume, Keys: keys, Read: s.read, Changed: s.listChanges, Yield: s.mover.takeTurn, Log: s.mover.env.Log}.Serve(ctx, l)
+	return snapshotio.Server{Volume: s.Volume, Keys: keys, Read: s.read, Changed: s.listChanges, Yield: s.mover.takeTurn, Remote: true, Log: s.mover.env.Log}.Serve(ctx, l)
 }
 
 func (m *mover) takeTurn(ctx context.Context, answer func() error) error {

@@ -350,6 +350,9 @@ func restore(ctx context.Context, r *Reader, want *disk) (missing block.Set, err
 	for _, e := range extentsOf(slices.Collect(maps.Keys(want.written))).With(want.allocated()...) {
 		ranges = append(ranges, block.Extent{Off: e.Off - min(e.Off, 100), Len: e.Len + 200})
 	}
+	for _, e := range allocated { // under a damaged index, even what was never written is unknown
+		ranges = append(ranges, block.Extent{Off: e.End() - 1, Len: 1})
+	}
 	for _, e := range block.SetOf(ranges...).Within(whole) {
 		for off := e.Off; off < e.End(); off += mib {
 			got := bytes.Repeat([]byte{0xee}, int(min(mib, e.End()-off)))

@@ -25,7 +25,7 @@ import (
 func TestRandomHistories(t *testing.T) {
 	first, seeds := seedtest.Choose(t), uint64(40)
 	if testing.Short() {
-		seeds = 4
+		seeds = 2 // one of them damages the bucket
 	}
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -326,7 +326,9 @@ func (w *world) finish() {
 	w.depth = 1
 	w.checkOne()
 	w.verifyAll(w.series)
+	w.pass(1000 * day) // the clock may have gone back since a point was deleted
 	w.remove(w.pointNames()...)
+	wantEqual(w, "points", w.pointNames(), nil)
 	w.pass(1000 * day)
 	w.collect()
 	w.collect() // the first one has dropped its plan

@@ -211,6 +211,9 @@ func TestStoreFailsDuringWrite(t *testing.T) {
 }
 
 func TestMovedBytesStayCloseToTheChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long test: writes 80 points")
+	}
 	f := newFixture(t, buckettest.Options{})
 	const blocks = 8192
 	random := rand.New(rand.NewPCG(seedtest.Choose(t), 0))

@@ -65,7 +65,7 @@ func TestInterruptedImport(t *testing.T) {
 	long(t)
 	t.Parallel()
 	ns, dir := namespace(t), t.TempDir()
-	class(t, ns, map[string]string{"replicas": "1", "keepDeleted": "1d", "maxWriteBps": "4MiB/s"})
+	class(t, ns, map[string]string{"replicas": "1", "keepDeleted": "1d", "maxWriteBps": "10MB/s"})
 	runLocally(t, dir, "head -c 200M /dev/urandom > disk.raw")
 	output, err := os.Create(filepath.Join(dir, "output"))
 	must(t, err)

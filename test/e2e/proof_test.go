@@ -64,7 +64,8 @@ func TestDrill(t *testing.T) {
 volumeBindingMode: WaitForFirstConsumer, reclaimPolicy: Retain, parameters: {replicas: "1", pool: default, keepDeleted: 24h, csi.storage.k8s.io/fstype: xfs}}`, ns))
 	using(t, ns, "app", nodes(t)[0], pvc{name: "data"}, pvc{name: "log", mode: "Block", size: "32Mi"})
 	sh(t, ns, "app", "head -c 20000000 /dev/urandom > /data/f; md5sum < /data/f > /data/sum; sync -f /data; echo written | dd of=/dev/log conv=fsync")
-	_, err := try(fmt.Sprintf(`{apiVersion: batch/v1, kind: CronJob, metadata: {name: check, namespace: %s, annotations: {cask.storage/drill: p}},
+	_, err := try(fmt.Sprintf(`---
+{apiVersion: batch/v1, kind: CronJob, metadata: {name: check, namespace: %s, annotations: {cask.storage/drill: p}},
 spec: {suspend: true, schedule: "@yearly", jobTemplate: {spec: {backoffLimit: 0, template: {spec: {restartPolicy: Never,
   volumes: [{name: data, persistentVolumeClaim: {claimName: data-drill-p}}, {name: log, persistentVolumeClaim: {claimName: log-drill-p}}],
   containers: [{name: c, image: %q, imagePullPolicy: IfNotPresent, securityContext: {runAsUser: 0}, terminationMessagePolicy: FallbackToLogsOnError,

@@ -67,6 +67,8 @@ func (p *peer) onState(m replication.Message) {
 		p.state = heard
 		if p.blank() && !p.rec.Initialized {
 			p.format()
+		} else {
+			p.reason = replication.OK
 		}
 	default:
 		p.disconnect(fmt.Sprintf("it sent a State while %v", p.state))

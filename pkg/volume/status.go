@@ -64,7 +64,11 @@ func (c *Core) Status() Status {
 
 func (p *peer) status(voter bool) ReplicaStatus {
 	r := ReplicaStatus{ID: p.id, Voter: voter, State: "CatchingUp", Text: p.text}
-	switch p.state {
+	state := p.state
+	if state == greeting && p.reason != replication.OK { // it has failed, and is asked again
+		state = failed
+	}
+	switch state {
 	case down:
 		r.State, r.Reason = "Offline", "NotConnected"
 	case synced:

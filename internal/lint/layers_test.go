@@ -60,7 +60,9 @@ func layerRules() []importRule {
 		{
 			name: "pools, snapshot I/O and backups have no client",
 			why:  "they work on disks and connections, and are tested without an API server",
-			of:   func(s *source) bool { return !s.test && under(s.pkg, "internal/pool", "internal/snapshotio", "internal/backup") },
+			of: func(s *source) bool {
+				return !s.test && under(s.pkg, "internal/pool", "internal/snapshotio", "internal/backup")
+			},
 			wrong: func(_ *source, to string) bool {
 				return kubernetes(to) && !strings.HasPrefix(to, "k8s.io/apimachinery/")
 			},

@@ -25,7 +25,7 @@ func TestCosts(t *testing.T) {
 		t.Skip("measurement: make bench-backup runs it")
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	defer table.Flush()
+	defer func() { _ = table.Flush() }()
 	fmt.Fprintln(table, "volume\tstep\ttool\tdata MB\tup MB\tdown MB\tmoved:data\tseconds\tCPU seconds\tMB/s\tpeak MiB")
 	records := *mib << 20 / recordSize
 	for _, w := range []workload{

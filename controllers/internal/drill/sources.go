@@ -93,12 +93,12 @@ func (r *Reconciler) readBackup(ctx context.Context, x *unstructured.Unstructure
 	}
 	id, err := backups.ParseID(text(content, "status", "snapshotHandle"))
 	if err != nil || text(content, "spec", "volumeSnapshotRef", "uid") != string(x.GetUID()) {
-		return giveUp(reasonNoBackup, "VolumeSnapshot %s is no backup; drills need a className whose class has the parameter store", x.GetName()), nil
+		return giveUp(reasonNoBackup, "VolumeSnapshot %s is no backup; drills need a className whose class has the parameter store", x.GetName()), nil //nolint:nilerr // it is the verdict
 	}
 	size, sizeErr := resource.ParseQuantity(text(x, "status", "restoreSize"))
 	takenAt, timeErr := time.Parse(time.RFC3339, text(x, "status", "creationTime"))
 	if sizeErr != nil || timeErr != nil {
-		return giveUp(reasonNoBackup, "VolumeSnapshot %s has no size or time yet", x.GetName()), nil
+		return giveUp(reasonNoBackup, "VolumeSnapshot %s has no size or time yet", x.GetName()), nil //nolint:nilerr // it is the verdict
 	}
 	m.Snapshot, m.Backup, m.Size, m.TakenAt = x.GetName(), id.String(), size.Value(), metav1.NewTime(takenAt)
 	return nil, nil

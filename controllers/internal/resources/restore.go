@@ -15,9 +15,6 @@ import (
 	"github.com/cask-storage/cask/pkg/replication/peer"
 )
 
-// lostMoverSeconds is how long a restore waits for the node of its mover.
-const lostMoverSeconds = 15
-
 // RestoreName names the Deployment and the Service that serve a backup to a volume.
 func RestoreName(volume string) string { return volume + "-src" }
 
@@ -40,18 +37,12 @@ func (s Settings) RestoreService(v *v1alpha1.Volume, store string) *corev1.Servi
 }
 
 // RestoreDeployment serves the backup that a volume is restored from. Applications wait for it, and
-// it has no state. So a new pod starts before the old one ends, and soon after its node is lost.
+// it has no state. So a new pod starts before the old one ends.
 func (s Settings) RestoreDeployment(v *v1alpha1.Volume, store *v1alpha1.BackupStore) *appsv1.Deployment {
 	d := s.MoverDeployment(restoreMover(v, store))
 	d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType,
 		RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(1)), MaxUnavailable: new(intstr.FromInt32(0))}}
-	pod := &d.Spec.Template.Spec
-	brief := targetTolerations()
-	for i := range brief {
-		brief[i].TolerationSeconds = new(int64(lostMoverSeconds))
-	}
-	pod.Tolerations = s.tolerations(brief)
-	removeSeed(pod)
+	removeSeed(&d.Spec.Template.Spec)
 	d.Annotations[AnnotationHash] = hash(d.Spec)
 	return d
 }

@@ -87,8 +87,8 @@ func (w *walk) visit(ctx context.Context, prefix string) error {
 
 func (w *walk) add(ctx context.Context, key string, entry *history) error {
 	switch name, isDirectory := strings.CutSuffix(key, "/"); {
-	case !entry.exists || CheckKey(name) != nil: // not ours
-		return nil
+	case !entry.exists || CheckKey(name) != nil:
+		return nil //nolint:nilerr // the key is not ours
 	case isDirectory && !w.options.Shallow:
 		return w.visit(ctx, key)
 	case isDirectory:

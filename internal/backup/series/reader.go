@@ -74,7 +74,7 @@ func (r *Reader) checkExists(ctx context.Context) error {
 
 func (r *Reader) segment(ctx context.Context, n uint32) (index.Segment, error) {
 	if r.rootDamage != nil {
-		return index.Segment{Unknown: true}, nil
+		return index.Segment{Unknown: true}, nil //nolint:nilerr // reads report the damage
 	}
 	return r.objects.index.Segment(ctx, r.root, n)
 }

@@ -3,7 +3,7 @@ package mover
 // CommandServe serves one backup to the target of the volume that is restored from it.
 const CommandServe = "serve"
 
-// PeersDir, below Root, has the peer.KeyFile of CommandServe.
+// PeersDir is below Root, and has the peer.KeyFile of CommandServe.
 const PeersDir = "peers"
 
 // ServedSeq is the Seq under which CommandServe serves its backup.

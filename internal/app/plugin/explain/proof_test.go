@@ -14,7 +14,7 @@ import (
 
 func TestProof(t *testing.T) {
 	now := time.Date(2026, 3, 31, 12, 0, 0, 0, time.UTC)
-	ago := func(hours time.Duration) *metav1.Time { return &metav1.Time{Time: now.Add(-hours * time.Hour)} }
+	ago := func(hours int) *metav1.Time { return &metav1.Time{Time: now.Add(-time.Duration(hours) * time.Hour)} }
 	damage := func(b *v1alpha1.Backup) {
 		b.Status.Conditions = append(b.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionIntact, Status: metav1.ConditionFalse, Message: "a part"})
 	}

@@ -42,7 +42,7 @@ func (j *Job) carryOut(ctx context.Context, todo []*recovery.Volume) error {
 			return nil
 		})
 	}
-	if err := errors.Join(append(failures, group.Wait())...); err != nil {
+	if err := errors.Join(group.Wait(), errors.Join(failures...)); err != nil {
 		return fmt.Errorf("%w\nRun the command again: it continues where it has stopped", err)
 	}
 	return j.awaitServing(ctx, todo)

@@ -68,7 +68,7 @@ func (s Store) List(ctx context.Context) ([]Backup, error) {
 	slices.SortStableFunc(all, func(a, b Backup) int {
 		return cmp.Or(cmp.Compare(a.claimName(), b.claimName()), a.TakenAt.Compare(b.TakenAt))
 	})
-	return all, errors.Join(append(failed, err)...)
+	return all, errors.Join(errors.Join(failed...), err)
 }
 
 func (s Store) listSeries(ctx context.Context, name string) (all []Backup, err error) {

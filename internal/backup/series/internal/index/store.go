@@ -156,7 +156,7 @@ func (s *Store) Diff(ctx context.Context, a, b Segment) (*Bitmap, error) {
 			return nil, err
 		}
 		if views[i].Damage != nil {
-			return All(), nil
+			return All(), nil //nolint:nilerr // any block may differ
 		}
 		if shared > 0 {
 			views[i].Damage = errUnknown // what it lacks is in the shared runs

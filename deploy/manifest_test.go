@@ -40,6 +40,9 @@ func TestChartInstallsTheSame(t *testing.T) {
 					t.Errorf("helm uninstall would delete %s, and all its objects", name)
 				}
 				delete(annotations, "helm.sh/resource-policy")
+				if len(annotations) == 0 {
+					annotations = nil
+				}
 				o.SetAnnotations(annotations)
 			}
 		}

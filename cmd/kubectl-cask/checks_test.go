@@ -324,7 +324,7 @@ func (s *server) testUninstall(t *testing.T) {
 	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): Deleting the manifest")
 	s.kubectl(t, "", "annotate -n cask-system deployment/cask-operator crd/volumes.cask.storage meta.helm.sh/release-name=cask")
 	s.kubectl(t, "", "annotate crd/volumes.cask.storage helm.sh/resource-policy=keep --overwrite")
-	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)", "CustomResourceDefinition protectionpolicies.cask.storage, ")
+	s.run(t, "uninstall --check").expect(t, 1, "!(Unprotected)", "CustomResourceDefinition backups.cask.storage, ")
 	s.kubectl(t, "", "annotate crd/volumes.cask.storage helm.sh/resource-policy-")
 	s.run(t, "uninstall --check").expect(t, 1, "Error (Unprotected): `helm uninstall`")
 }

@@ -41,7 +41,7 @@ func TestProof(t *testing.T) {
 		{drill(v1alpha1.ClaimProof{LastDrill: &v1alpha1.DrillResult{Outcome: v1alpha1.DrillNotRun, Message: "quota"}}), "No backup has passed", "could not run: quota"},
 	} {
 		f := &Facts{Now: now, Claim: &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}}
-		for hours := range time.Duration(2) {
+		for hours := range 2 {
 			f.VolumeBackups = append(f.VolumeBackups, v1alpha1.Backup{Spec: v1alpha1.BackupSpec{Source: &v1alpha1.BackupSource{TakenAt: *ago(hours)}},
 				Status: v1alpha1.BackupStatus{Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue}}}})
 		}

@@ -401,3 +401,22 @@ func TestVolumeWithoutClaimMaySleep(t *testing.T) {
 		t.Errorf("the edits are %+v", edits)
 	}
 }
+
+// The store is put back, and gets another owner, whom the standby's status does not show.
+func TestResyncAcceptsAStoreThatWentBack(t *testing.T) {
+	w, a, b := startSites(t)
+	earlier := w.bucket
+	for range 12 {
+		a.write(1)
+		w.run(20)
+	}
+	w.bucket = earlier
+	a.startAgain()
+	w.run(10)
+	a.ask(force)
+	w.run(20)
+	b.expect(v1alpha1.PhaseStandby, "StoreWentBack")
+	b.ask(resync)
+	w.run(20)
+	w.expectSame(a, b)
+}

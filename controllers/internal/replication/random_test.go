@@ -165,7 +165,7 @@ func (w *world) heal() {
 		if b.status().Phase == v1alpha1.PhaseStandby && b.reason() == "Replicating" && a.reason() == "Replicating" {
 			break
 		}
-		if b.status().Phase == v1alpha1.PhasePrimary && b.reason() == "StoreWentBack" {
+		if b.status().Phase != v1alpha1.PhaseStandby && b.reason() == "StoreWentBack" {
 			b.createReplication(v1alpha1.RolePrimary)
 			w.run(5)
 		}

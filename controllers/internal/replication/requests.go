@@ -129,7 +129,7 @@ func (p *pass) requestResync(q v1alpha1.ReplicationRequest) (refused string) {
 		return "a resync is for a site that another one has replaced, and this site is " + phase
 	case p.head == nil, p.foreign:
 		return p.ready.Message
-	case p.head.Number == 0 || p.holds() && phase != v1alpha1.PhaseStandby || p.head.Owner != q.Owner:
+	case p.head.Number == 0 || p.holds() && phase != v1alpha1.PhaseStandby || p.head.Owner != q.Owner && !p.behind: // then the status has an old owner
 		return "the store has no points of the site that was shown; see the Replication, and try again"
 	}
 	diverged := p.filterClaims(p.isDiverged)

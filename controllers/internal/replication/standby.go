@@ -65,7 +65,8 @@ func (p *pass) mayFollow() bool {
 	switch point := p.st.Point; {
 	case p.head == nil, p.foreign:
 	case p.behind:
-		p.problem("StoreWentBack", "the store has lost points that this site has seen; it waits for the primary to publish again")
+		p.problem("StoreWentBack", "the store has lost points that this site has seen; it waits for the primary to publish again; "+
+			"to use this site's data run kubectl cask promote --force, and to give it up run kubectl cask resync")
 	case p.head.Number == 0:
 		p.problem("NoSeries", "the store has no point of %s yet; check the primary, spec.origin, and that both stores have the same bucket and prefix", p.replication.Origin())
 	case point != nil && p.head.History != point.History && p.head.Owner != point.Owner && !p.owns():

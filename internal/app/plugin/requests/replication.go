@@ -248,7 +248,7 @@ func (s Site) Resync(ctx context.Context) error {
 	q := v1alpha1.ReplicationRequest{Action: v1alpha1.ActionResync}
 	switch st.Phase {
 	case v1alpha1.PhaseSuperseded, v1alpha1.PhaseRefused, v1alpha1.PhaseStandby:
-		if q.Claims = s.describeOverwrite(r); len(q.Claims) > 0 || findReason(r) == "OtherHistory" {
+		if q.Claims = s.describeOverwrite(r); len(q.Claims) > 0 || hasLostSeries(r) {
 			err = s.Confirm()
 		}
 	}
@@ -291,8 +291,8 @@ func (s Site) describeOverwrite(r *v1alpha1.Replication) (claims []string) {
 		claims = append(claims, c.Name)
 		s.Say("Claim %s: %s will be overwritten. A VolumeSnapshot keeps the claim as it is now.", c.Name, amount)
 	}
-	if findReason(r) == "OtherHistory" {
-		s.Say("The standby claims will be overwritten with data of another history. Nothing keeps what they have now.")
+	if hasLostSeries(r) {
+		s.Say("The standby claims will be overwritten with older data, or that of another history. Nothing keeps what they have now.")
 	}
 	if len(claims) > 0 && r.Status.Stored != nil {
 		s.Say("They get the data of site %s: %s.", r.Status.Stored.Owner, describePoint(r.Status.Stored))

@@ -22,7 +22,7 @@ func TestNotBlank(t *testing.T) {
 		{"mkfs.ext4 -q $0", "ext4"},
 		{"mkfs.xfs -q $0", "xfs"},
 		{"mkswap $0", "swap"},
-		{"echo label: gpt | sfdisk -q $1", "gpt"},
+		{"echo label: gpt | sfdisk -q --no-tell-kernel $1", "gpt"},
 		{"echo data | dd of=$0 bs=1k seek=1023", "unknown data"},
 		{"echo data | dd of=$0 bs=1M seek=1023", "unknown data"},
 	} {

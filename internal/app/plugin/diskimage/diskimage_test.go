@@ -92,7 +92,7 @@ func TestEmptySpaceIsNotRead(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	const partitioned = "truncate -s 8M image; echo , | sfdisk -X "
+	const partitioned = "truncate -s 8M image; echo , | sfdisk --no-tell-kernel -X "
 	for script, want := range map[string]string{
 		"qemu-img create -f qcow2 -b $PWD/raw -F raw image":              "backing file",
 		toQcow2 + " -o data_file=data":                                   "external data file",
@@ -138,7 +138,7 @@ func TestRefusals(t *testing.T) {
 func TestFileSystems(t *testing.T) {
 	for script, want := range map[string]string{
 		"cp raw image": "",
-		"truncate -s 8M image; echo , | sfdisk -X gpt image":       "",
+		"truncate -s 8M image; echo , | sfdisk --no-tell-kernel -X gpt image":       "",
 		"truncate -s 8M image; mkfs.ext4 image":                    "ext4",
 		"truncate -s 8M raw; mkfs.ext4 -F raw; " + toQcow2 + " -c": "ext4",
 		"truncate -s 8M image; mkfs.ext4 -t ext3 image":            "ext3",

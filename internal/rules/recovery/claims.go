@@ -25,11 +25,28 @@ func (p *planner) planClaims() {
 		if f.Object == nil || f.Action == Skip {
 			continue
 		}
+		p.checkReclaim(f)
 		p.giveClaim(f, p.chooseClaim(f, last[f.FormerClaim]))
 		if f.Binding == nil && p.volumes[f.Name] == nil { // for planLateClaim
 			b := f.findBinding()
 			b.Released = true
 			metav1.SetMetaDataAnnotation(&f.Object.ObjectMeta, v1alpha1.AnnotationBinding, b.Encode())
+		}
+	}
+}
+
+// checkReclaim blocks a volume that Kubernetes is going to delete. Its extents are safe only while
+// they have no Volume.
+func (p *planner) checkReclaim(f *found) {
+	for _, have := range p.pvsOf[f.Name] {
+		ref := have.Spec.ClaimRef
+		if ref == nil || ref.UID == "" || have.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete {
+			continue
+		}
+		claim := p.claims[types.NamespacedName{Namespace: ref.Namespace, Name: ref.Name}]
+		if claim == nil || claim.Spec.VolumeName != have.Name || claim.DeletionTimestamp != nil {
+			f.block("its claim is deleted, so Kubernetes would delete the recovered volume; wait until PersistentVolume %s is gone, "+
+				`or run: kubectl patch pv %[1]s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, have.Name)
 		}
 	}
 }

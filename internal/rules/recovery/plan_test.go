@@ -89,6 +89,13 @@ func (w *world) addClaim(name, volume string) {
 		Spec: corev1.PersistentVolumeClaimSpec{VolumeName: volume}})
 }
 
+// addClaimless adds a PersistentVolume of v that was bound to shop/data.
+func (w *world) addClaimless(policy corev1.PersistentVolumeReclaimPolicy) {
+	p, _ := pv.Binding{Namespace: "shop", Name: "data"}.Objects(&v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "v"}})
+	p.Spec.ClaimRef.UID, p.Spec.PersistentVolumeReclaimPolicy = "bound", policy
+	w.PersistentVolumes = append(w.PersistentVolumes, *p)
+}
+
 // addReplaced adds r9, which was a voter in an earlier epoch.
 func (w *world) addReplaced() *disk {
 	d := disksOf("v", "r9", "r1", "r2")[0]
@@ -170,6 +177,14 @@ func TestDecide(t *testing.T) {
 			p, _ := pv.Binding{Namespace: "shop", Name: "old"}.Objects(&v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "v"}})
 			w.PersistentVolumes = append(w.PersistentVolumes, *p)
 		}, "Recover [r0 r1 r2] shop/old", "", ""},
+		{"Kubernetes is about to delete its PersistentVolume", func(w *world) { w.addClaimless(corev1.PersistentVolumeReclaimDelete) },
+			"Blocked [r0 r1 r2]", "", "would delete the recovered volume"},
+		{"or will when its claim is gone", func(w *world) {
+			w.addClaimless(corev1.PersistentVolumeReclaimDelete)
+			w.addClaim("data", "v")
+			w.State.Claims[0].DeletionTimestamp = new(day(3))
+		}, "Blocked [r0 r1 r2] shop/data", "", "would delete the recovered volume"},
+		{"its PersistentVolume is retained", func(w *world) { w.addClaimless(corev1.PersistentVolumeReclaimRetain) }, "Recover [r0 r1 r2]", "", "left as it is"},
 		{"a restored Volume knows a newer replica", func(w *world) {
 			w.Volumes = []v1alpha1.Volume{{ObjectMeta: metav1.ObjectMeta{Name: "v", Annotations: map[string]string{
 				v1alpha1.AnnotationReplicas: `{"next":8,"replicas":[{"id":"r7","node":"gone"}]}`}}}}

@@ -82,6 +82,10 @@ type SnapshotPull struct {
 // pulls is damaged or gone.
 const ReasonPointUnreadable = "PointUnreadable"
 
+// ReasonStaleAttachment says that Kubernetes still counts on an attachment which a Replication has
+// withdrawn. It attaches the claim again only after all its pods have left the node.
+const ReasonStaleAttachment = "StaleAttachment"
+
 // Withheld is the value of LabelStandby. It is empty if nodes may attach the volume.
 func (v *Volume) Withheld() string { return v.Labels[LabelStandby] }
 

@@ -5,6 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/backup/orders"
@@ -84,6 +85,23 @@ func (p *pass) withhold(v *v1alpha1.Volume, value string) bool {
 			delete(v.Annotations, v1alpha1.AnnotationUnused)
 		}
 	})
+}
+
+// checkAttachments reports a claim whose pods have stayed since withhold took its attachment. The
+// attachment is not given back: the node may have cached data that has been overwritten since.
+func (p *pass) checkAttachments() {
+	for _, c := range p.filterClaims(p.isOurs) {
+		if _, nodeFailed := c.volume.Annotations[v1alpha1.AnnotationFenced]; nodeFailed || c.volume.Spec.Attachment != nil {
+			continue
+		}
+		for i := range p.attachments {
+			a := &p.attachments[i]
+			if a.Status.Attached && a.DeletionTimestamp == nil && ptr.Equal(a.Spec.Source.PersistentVolumeName, &c.pvc.Spec.VolumeName) {
+				p.problem(v1alpha1.ReasonStaleAttachment, "no pod can use claim %s until Kubernetes has detached it from node %s; "+
+					"scale the application to zero until VolumeAttachment %s is gone", c.pvc.Name, a.Spec.NodeName, a.Name)
+			}
+		}
+	}
 }
 
 // dismiss takes a volume out of the Replication. A standby stays withheld.

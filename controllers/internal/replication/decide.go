@@ -204,6 +204,9 @@ func (p *pass) setConditions() {
 	if p.report.Stalled != "" {
 		p.problem("MoverStalled", "%s", p.report.Stalled)
 	}
+	if p.st.Phase == v1alpha1.PhasePrimary {
+		p.checkAttachments()
+	}
 	switch phase := p.st.Phase; {
 	case phase != v1alpha1.PhasePrimary && phase != v1alpha1.PhaseStandby:
 		p.problem(phase, "the Replication is %s", strings.ToLower(phase))

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
@@ -419,4 +421,23 @@ func TestResyncAcceptsAStoreThatWentBack(t *testing.T) {
 	b.ask(resync)
 	w.run(20)
 	w.expectSame(a, b)
+}
+
+// Kubernetes does not learn that a superseded site has withdrawn an attachment, so it does not
+// attach the claim again while the node has a pod for it.
+func TestPrimaryReportsStaleAttachment(t *testing.T) {
+	w, a, b := startSites(t)
+	a.pvcs["data"].Spec.VolumeName = "pv"
+	a.recorded = []storagev1.VolumeAttachment{{Status: storagev1.VolumeAttachmentStatus{Attached: true}, Spec: storagev1.VolumeAttachmentSpec{
+		NodeName: "n", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("pv")}}}}
+	w.run(5)
+	a.expect(v1alpha1.PhasePrimary, "Replicating")
+	b.ask(force)
+	w.run(30)
+	a.ask(force)
+	w.run(30)
+	a.expect(v1alpha1.PhasePrimary, v1alpha1.ReasonStaleAttachment)
+	a.recorded[0].DeletionTimestamp = new(metav1.NewTime(w.now))
+	w.run(5)
+	a.expect(v1alpha1.PhasePrimary, "Replicating")
 }

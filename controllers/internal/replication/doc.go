@@ -52,6 +52,7 @@ package replication
 // +kubebuilder:rbac:groups=cask.storage,resources=replications/status,verbs=update
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=cask.storage,resources=snapshots,verbs=get;list;watch;create;delete
+// +kubebuilder:rbac:groups=storage.k8s.io,resources=volumeattachments,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=get;list;watch;create;patch
 // +kubebuilder:rbac:groups=snapshot.storage.k8s.io,resources=volumesnapshots,verbs=list;create
 // +kubebuilder:rbac:groups="",namespace=cask-system,resources=secrets,verbs=get;create

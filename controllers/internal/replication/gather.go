@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -41,7 +42,11 @@ func (r *Reconciler) gather(ctx context.Context, o *v1alpha1.Replication) (s sta
 	if err := r.Client.List(ctx, &volumes, client.MatchingFields{indexLabel: labelOfObject(o)}); err != nil {
 		return s, err
 	}
-	s.snapshots, s.labelled, s.now = snapshots.Items, volumes.Items, time.Now()
+	var attachments storagev1.VolumeAttachmentList
+	if err := r.Client.List(ctx, &attachments, client.UnsafeDisableDeepCopy); err != nil {
+		return s, err
+	}
+	s.snapshots, s.labelled, s.attachments, s.now = snapshots.Items, volumes.Items, attachments.Items, time.Now()
 	if o.Status.Phase == v1alpha1.PhaseResyncing {
 		s.kept = r.listKept(ctx, o)
 	}

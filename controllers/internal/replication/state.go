@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/backup/orders"
@@ -17,11 +18,12 @@ type state struct {
 	now         time.Time
 	fresh       string // random, and another one in each pass
 	replication *v1alpha1.Replication
-	claims      []claim             // all of the namespace, by name
-	snapshots   []v1alpha1.Snapshot // with the Replication's label
-	labelled    []v1alpha1.Volume   // that have it
-	kept        map[string]kept     // its VolumeSnapshots by name; read only during a resync
-	report      orders.Report       // also says why there is no mover
+	claims      []claim                      // all of the namespace, by name
+	snapshots   []v1alpha1.Snapshot          // with the Replication's label
+	labelled    []v1alpha1.Volume            // that have it
+	attachments []storagev1.VolumeAttachment // of the whole cluster; shared with the cache
+	kept        map[string]kept              // its VolumeSnapshots by name; read only during a resync
+	report      orders.Report                // also says why there is no mover
 	mover       moverPlace
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -80,6 +81,7 @@ type site struct {
 	pvcs        map[string]*corev1.PersistentVolumeClaim
 	volumes     map[string]*modelVolume // by claim
 	snapshots   []*v1alpha1.Snapshot
+	recorded    []storagev1.VolumeAttachment
 	kept        map[string]keepRequest
 	saved       map[string]content // of the VolumeSnapshots that are ready
 	order       orders.Order
@@ -181,7 +183,7 @@ func (s *site) volumeNamed(name string) (string, *modelVolume) {
 
 func (s *site) gather() state {
 	st := state{now: s.now, fresh: fmt.Sprintf("%08d", s.next()), replication: s.replication.DeepCopy(), report: s.report,
-		mover: moverPlace{node: "n", host: "mover"}, kept: map[string]kept{}}
+		mover: moverPlace{node: "n", host: "mover"}, kept: map[string]kept{}, attachments: s.recorded}
 	for _, name := range slices.Sorted(maps.Keys(s.pvcs)) {
 		c := claim{pvc: s.pvcs[name].DeepCopy(), selected: true}
 		if v := s.volumes[name]; v != nil {

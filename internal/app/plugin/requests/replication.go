@@ -163,7 +163,11 @@ func (s Site) Promote(ctx context.Context, o Promotion) error {
 	if err := s.request(ctx, r, q, v1alpha1.PhasePromoting, v1alpha1.PhasePrimary); err != nil {
 		return err
 	}
-	s.Say("%s is the primary, and pods can use its claims", s.Key)
+	if findReason(r) == v1alpha1.ReasonStaleAttachment {
+		s.Say("%s is the primary, but %s", s.Key, describeProblem(r))
+	} else {
+		s.Say("%s is the primary, and pods can use its claims", s.Key)
+	}
 	if p := st.Point; p != nil && p.Purpose == v1alpha1.PurposePromote && !serves {
 		s.Say("they have %s", describePoint(&p.ReplicationPoint))
 	}

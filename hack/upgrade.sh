@@ -26,9 +26,17 @@ earlier_release() {
   sed -i "s|ln -sfn \"\$kube\"/\*|& \"$runtime\"/*|" "$tree/hack/lab/lab"
   sed -i 's/^CLUSTER=(containerd runc /CLUSTER=(/' "$tree/hack/setup.sh"
   "$tree/hack/demo.sh" up || status=$?
+  [ $status != 0 ] || cp "$tree/bin/cask-replica" build/earlier-replica
   git worktree remove --force "$tree"
   [ $status = 0 ] || die "the demo of $FROM failed"
 }
+
+# earlier_replicas has them open extents that today's replicas wrote. The tests need snapshots, which v0.1.0 lacks.
+earlier_replicas() (
+  [ "$FROM" != 05856d3 ] || exit 0
+  with_zfs
+  go test -vet=off -count 1 -v -run OlderRelease ./cmd/replica -older-replica "$ROOT/build/earlier-replica"
+)
 
 main() {
   require_root "make upgrade"
@@ -39,9 +47,10 @@ main() {
   make --no-print-directory build
   images=$(CASK_IMAGE_TAG=next hack/images.sh)
   mapfile -t archives <<<"$images"
-  earlier_release
-  hack/lab/lab load "${archives[@]}"
   mkdir -p build
+  earlier_release
+  earlier_replicas
+  hack/lab/lab load "${archives[@]}"
   git show "$FROM:deploy/cask-operator.yaml" >build/earlier.yaml
   go test -tags e2e,upgrade -count 1 -timeout $((20 + 20 * ROUNDS))m -v -run '^TestUpgrade$' ./test/e2e \
     -upgrade-to next -upgrade-from "$ROOT/build/earlier.yaml" -upgrade-rounds "$ROUNDS"

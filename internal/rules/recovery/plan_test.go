@@ -114,16 +114,40 @@ func summarize(v *recovery.Volume) string {
 	return strings.TrimSpace(fmt.Sprintf("%s %v %s", v.Action, used, v.Claim))
 }
 
+// planCase is an edit of three intact extents, and the plan for them.
+type planCase struct {
+	name string
+	edit func(w *world)
+	want string
+	loss string // words; empty: there must be none
+	says string // words of the reason or the notes
+}
+
+func checkPlans(t *testing.T, cases []planCase) {
+	t.Helper()
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			w := &world{disks: disksOf("v", "r0", "r1", "r2")}
+			c.edit(w)
+			plan := w.decide(t)
+			v := plan.Volumes[0]
+			if got := summarize(v); got != c.want || len(plan.Volumes) != 1 {
+				t.Errorf("%s, want %s: %+v", got, c.want, v)
+			}
+			if !strings.Contains(v.Loss, c.loss) || (v.Loss == "") != (c.loss == "") {
+				t.Errorf("loss %q, want %q", v.Loss, c.loss)
+			}
+			if said := fmt.Sprint(v.Reason, v.Notes); !strings.Contains(said, c.says) {
+				t.Errorf("it says %q, want %q", said, c.says)
+			}
+		})
+	}
+}
+
 func TestDecide(t *testing.T) {
 	const whole = "Recover [r0 r1 r2] shop/data"
 	forget := func(d *disk) { d.record, d.Report.Described = nil, 0 }
-	for _, c := range []struct {
-		name string
-		edit func(w *world)
-		want string
-		loss string // words; empty: there must be none
-		says string // words of the reason or the notes
-	}{
+	checkPlans(t, []planCase{
 		{"all voters", func(*world) {}, whole, "", ""},
 		{"a replaced replica with more operations", func(w *world) { w.addReplaced() }, whole, "", ""},
 		{"only the replaced replica", func(w *world) { w.disks = nil; w.addReplaced() }, "Blocked [r9] shop/data", "flushed ones too", "--accept-loss"},
@@ -160,6 +184,25 @@ func TestDecide(t *testing.T) {
 		{"a copied disk", func(w *world) { d := disksOf("v", "r0", "r1", "r2")[0]; d.Node = "twin"; w.disks = append(w.disks, d) },
 			"Blocked [r0 r0 r1 r2] shop/data", "", "do not belong together"},
 		{"histories that contradict", func(w *world) { w.disks[2].Report.History[1].First = 60 }, "Blocked [r0 r1 r2] shop/data", "", "do not belong together"},
+		{"a restored Volume knows a newer replica", func(w *world) {
+			w.Volumes = []v1alpha1.Volume{{ObjectMeta: metav1.ObjectMeta{Name: "v", Annotations: map[string]string{
+				v1alpha1.AnnotationReplicas: `{"next":8,"replicas":[{"id":"r7","node":"gone"}]}`}}}}
+		}, "Blocked [r0 r1 r2] shop/data", "r7 on node gone", ""},
+		{"a restored Volume is deleted", func(w *world) {
+			w.Volumes = []v1alpha1.Volume{{ObjectMeta: metav1.ObjectMeta{Name: "v", DeletionTimestamp: new(day(1))}}}
+		}, "Blocked [r0 r1 r2] shop/data", "", "would be deleted with it"},
+		{"content that claims to be a copy", func(w *world) {
+			w.each(func(d *disk) {
+				forget(d)
+				d.Report.Copy = &inspection.Copy{Size: 1 << 20, Source: "volume secret, cask:seq 7"}
+			})
+			w.AcceptLoss = true
+		}, "Blocked [r0 r1 r2]", "older release", "volume secret"},
+	})
+}
+
+func TestDecideClaims(t *testing.T) {
+	checkPlans(t, []planCase{
 		{"deleted", func(w *world) { w.disks[1].record.Revision, w.disks[1].about.Deleted = 2, true }, "Skip [r0 r1 r2]", "", "recover v"},
 		{"deleted, and named", func(w *world) { w.each(func(d *disk) { d.about.Deleted = true }); w.Only = []string{"shop/data"} }, "Recover [r0 r1 r2]", "", "was deleted"},
 		{"released", func(w *world) { w.each(func(d *disk) { d.about.Binding.Released = true }) }, "Recover [r0 r1 r2]", "", "was deleted"},
@@ -185,37 +228,7 @@ func TestDecide(t *testing.T) {
 			w.State.Claims[0].DeletionTimestamp = new(day(3))
 		}, "Blocked [r0 r1 r2] shop/data", "", "would delete the recovered volume"},
 		{"its PersistentVolume is retained", func(w *world) { w.addClaimless(corev1.PersistentVolumeReclaimRetain) }, "Recover [r0 r1 r2]", "", "left as it is"},
-		{"a restored Volume knows a newer replica", func(w *world) {
-			w.Volumes = []v1alpha1.Volume{{ObjectMeta: metav1.ObjectMeta{Name: "v", Annotations: map[string]string{
-				v1alpha1.AnnotationReplicas: `{"next":8,"replicas":[{"id":"r7","node":"gone"}]}`}}}}
-		}, "Blocked [r0 r1 r2] shop/data", "r7 on node gone", ""},
-		{"a restored Volume is deleted", func(w *world) {
-			w.Volumes = []v1alpha1.Volume{{ObjectMeta: metav1.ObjectMeta{Name: "v", DeletionTimestamp: new(day(1))}}}
-		}, "Blocked [r0 r1 r2] shop/data", "", "would be deleted with it"},
-		{"content that claims to be a copy", func(w *world) {
-			w.each(func(d *disk) {
-				forget(d)
-				d.Report.Copy = &inspection.Copy{Size: 1 << 20, Source: "volume secret, cask:seq 7"}
-			})
-			w.AcceptLoss = true
-		}, "Blocked [r0 r1 r2]", "older release", "volume secret"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			w := &world{disks: disksOf("v", "r0", "r1", "r2")}
-			c.edit(w)
-			plan := w.decide(t)
-			v := plan.Volumes[0]
-			if got := summarize(v); got != c.want || len(plan.Volumes) != 1 {
-				t.Errorf("%s, want %s: %+v", got, c.want, v)
-			}
-			if !strings.Contains(v.Loss, c.loss) || (v.Loss == "") != (c.loss == "") {
-				t.Errorf("loss %q, want %q", v.Loss, c.loss)
-			}
-			if said := fmt.Sprint(v.Reason, v.Notes); !strings.Contains(said, c.says) {
-				t.Errorf("it says %q, want %q", said, c.says)
-			}
-		})
-	}
+	})
 }
 
 func TestObjects(t *testing.T) {

@@ -138,11 +138,11 @@ func TestRefusals(t *testing.T) {
 func TestFileSystems(t *testing.T) {
 	for script, want := range map[string]string{
 		"cp raw image": "",
-		"truncate -s 8M image; echo , | sfdisk --no-tell-kernel -X gpt image":       "",
-		"truncate -s 8M image; mkfs.ext4 image":                    "ext4",
-		"truncate -s 8M raw; mkfs.ext4 -F raw; " + toQcow2 + " -c": "ext4",
-		"truncate -s 8M image; mkfs.ext4 -t ext3 image":            "ext3",
-		"truncate -s 300M image; mkfs.xfs image":                   "xfs",
+		"truncate -s 8M image; echo , | sfdisk --no-tell-kernel -X gpt image": "",
+		"truncate -s 8M image; mkfs.ext4 image":                               "ext4",
+		"truncate -s 8M raw; mkfs.ext4 -F raw; " + toQcow2 + " -c":            "ext4",
+		"truncate -s 8M image; mkfs.ext4 -t ext3 image":                       "ext3",
+		"truncate -s 300M image; mkfs.xfs image":                              "xfs",
 	} {
 		path, _ := makeImage(t, script)
 		image, err := Open(t.Context(), path, options)

@@ -19,8 +19,6 @@ import (
 	"github.com/cask-storage/cask/pkg/block"
 )
 
-const noGrace = time.Nanosecond
-
 var outages = []s3test.Fault{s3test.Cut, s3test.Truncate, s3test.TruncateCleanly, s3test.Busy, s3test.NoBackend, s3test.WebPage}
 
 func TestFailures(t *testing.T) {
@@ -54,7 +52,7 @@ func TestFailures(t *testing.T) {
 func (s *site) collectUntil(parts int) {
 	s.Helper()
 	waittest.NoError(s.T, func() error {
-		s.want(errorOf(s.open().Collect(s.ctx, noGrace)), nil)
+		s.want(errorOf(s.open().Collect(s.ctx, series.NoGrace)), nil)
 		if left := s.keys("parts/"); len(left) != parts {
 			return fmt.Errorf("the bucket has the parts %q, want %d", left, parts)
 		}
@@ -113,7 +111,7 @@ func storeAway(s *site) {
 		mover := s.open(noRetries)
 		report, err := mover.Verify(s.ctx, 1)
 		if err == nil {
-			_, err = mover.Collect(s.ctx, noGrace)
+			_, err = mover.Collect(s.ctx, series.NoGrace)
 		}
 		if err != nil && !errors.Is(err, bucket.ErrUnavailable) || len(report.DamagedObjects)+report.DamagedManifests > 0 {
 			s.Fatalf("fault %d from request %d: got %+v, %v", fault, start, report, err)
@@ -230,7 +228,7 @@ func deletedDuringRestore(s *site) {
 
 	must(s.T, other.Delete(s.ctx, "p1"))
 	s.want(errorOf(other.Expire(s.ctx, time.Hour)), nil)
-	s.want(errorOf(other.Collect(s.ctx, noGrace)), nil)
+	s.want(errorOf(other.Collect(s.ctx, series.NoGrace)), nil)
 	s.wantPoints("p1", "p2")
 
 	s.want(errorOf(other.Expire(s.ctx, 0)), nil)
@@ -251,7 +249,7 @@ func wrongClock(s *site) {
 		late.T, late.ctx = t, t.Context()
 		mover := late.open(noRetries)
 		late.want(errorOf(mover.Write(late.ctx, late.snapshot("p3"))), bucket.ErrClockSkew)
-		late.want(errorOf(mover.Collect(late.ctx, noGrace)), bucket.ErrClockSkew)
+		late.want(errorOf(mover.Collect(late.ctx, series.NoGrace)), bucket.ErrClockSkew)
 	})
 	s.wantPoints("p1", "p2")
 }
@@ -281,7 +279,7 @@ func wrongKey(s *site) {
 	stranger := withKeys(series.KeyText{Private: newKey(s.T).String()})
 	s.want(errorOf(s.read(stranger, "p1")), series.ErrKey)
 	s.want(errorOf(stranger.Write(s.ctx, s.snapshot("p2"))), series.ErrKey)
-	s.want(errorOf(stranger.Collect(s.ctx, noGrace)), series.ErrKey)
+	s.want(errorOf(stranger.Collect(s.ctx, series.NoGrace)), series.ErrKey)
 
 	s.wantContent(withKeys(series.KeyText{Private: "# created: today\r\n" + s.key.String() + "\r\n"}), "p1")
 	s.wantPoints("p1")
@@ -317,6 +315,6 @@ func shortPages(s *site) {
 	if report, err := open(seriesName).Verify(s.ctx, 1); err != nil || len(report.DamagedObjects) > 0 || report.Objects < 2*len(points) {
 		s.Errorf("got %+v, %v", report, err)
 	}
-	s.want(errorOf(open(seriesName).Collect(s.ctx, noGrace)), nil)
+	s.want(errorOf(open(seriesName).Collect(s.ctx, series.NoGrace)), nil)
 	s.wantPoints(points...)
 }

@@ -133,7 +133,7 @@ func brokenInto(s *site) {
 	must(s.T, intruder.Delete(s.ctx, "p1", "p2"))
 	s.want(errorOf(intruder.Expire(s.ctx, 0)), nil)
 	waittest.For(s.T, "the intruder to reach the locks", func() bool {
-		collected, err := intruder.Collect(s.ctx, noGrace)
+		collected, err := intruder.Collect(s.ctx, series.NoGrace)
 		must(s.T, err)
 		return collected.Locked >= 2
 	})

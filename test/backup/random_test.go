@@ -48,7 +48,7 @@ func randomFaults(s *site) {
 		}
 		switch s.random.IntN(3) {
 		case 0:
-			s.repeat(func() error { return errorOf(mover.Collect(s.ctx, noGrace)) })
+			s.repeat(func() error { return errorOf(mover.Collect(s.ctx, series.NoGrace)) })
 		case 1:
 			s.repeat(func() error { return s.verifyIntact(mover) })
 		case 2:

@@ -24,7 +24,6 @@ import (
 	"github.com/cask-storage/cask/internal/rules/backups"
 	"github.com/cask-storage/cask/internal/rules/mover"
 	"github.com/cask-storage/cask/internal/sys/seedtest"
-	"github.com/cask-storage/cask/internal/sys/waittest"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/replication/peer"
 )
@@ -238,7 +237,10 @@ func (k *keeper) testDeletion() {
 		k.Error("settled during a restore")
 	}
 	k.run(mover.CommandDescribe, point, nil, "")
-	waittest.For(k, "the series is settled", func() bool { return maintain(mover.Maintain{Final: true}) })
+	k.upload(k.cut(movertest.Snapshot{Written: k.write(0, 8<<10)}))
+	if !maintain(mover.Maintain{Delete: []string{"p2"}, Final: true}) {
+		k.Error("not settled, because the store's clock has not passed the last upload")
+	}
 	k.run(mover.CommandUpload, mover.Upload{Series: "s", Point: "p1"}, nil, mover.ReasonNotFound)
 	for object, err := range bucket.All(k.Context(), k.bucket, "s/") {
 		if err != nil || !strings.HasPrefix(object.Key, "s/manifests/") {

@@ -16,6 +16,9 @@ import (
 // DefaultGrace is the age at which Collect deletes an object that nothing refers to.
 const DefaultGrace = 7 * 24 * time.Hour
 
+// NoGrace has Collect delete such objects at any age, also those of the present second of the store's clock.
+const NoGrace time.Duration = 1
+
 // Collected is the result of Collect. It counts parts and index objects.
 type Collected struct {
 	Objects int   // that were deleted
@@ -27,7 +30,7 @@ type Collected struct {
 // Collect deletes the objects that no point needs and that are older than grace by the store's clock. Zero means
 // [DefaultGrace]. It also chooses the mostly dead parts that the next writes empty. It reads the whole index.
 //
-// No grace is unsafe. A write that has an object older than grace, and no draft since, fails with [ErrConflict].
+// Any grace is safe. A write that has an object older than grace, and no draft since, fails with [ErrConflict].
 // If some of the index is unreadable, Collect deletes nothing and returns [ErrDamaged].
 func (s *Series) Collect(ctx context.Context, grace time.Duration) (Collected, error) {
 	if grace < 0 {
@@ -47,6 +50,9 @@ func (s *Series) Collect(ctx context.Context, grace time.Duration) (Collected, e
 		return Collected{}, err
 	}
 	c := collection{series: s, cutoff: h.now.Add(-cmp.Or(grace, DefaultGrace)), packs: slices.Concat(parts, indexes)}
+	if grace == NoGrace {
+		c.cutoff = h.now.Add(DefaultGrace)
+	}
 	if h, err = c.fence(ctx, h); err != nil {
 		return Collected{}, err
 	}

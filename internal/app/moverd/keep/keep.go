@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/cask-storage/cask/internal/app/moverd/task"
 	"github.com/cask-storage/cask/internal/backup/access"
@@ -114,7 +113,7 @@ func tidy(ctx context.Context, s *series.Series, t mover.Maintain) (settled bool
 	}
 	grace := series.DefaultGrace
 	if t.Final && len(state.Points) == 0 { // no upload will use these parts again
-		grace = time.Nanosecond
+		grace = series.NoGrace
 	}
 	renewal := s.RenewLocks(ctx)
 	collected, err := s.Collect(ctx, grace)

@@ -1,18 +1,17 @@
 package deploy_test
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/cask-storage/cask/internal/sys/kubetest"
 )
 
 // cluster is a real API server, for the templates that look up objects.
@@ -46,21 +45,13 @@ func (c cluster) testInstall(t *testing.T) {
 func startCluster(t *testing.T) cluster {
 	t.Helper()
 	log.SetLogger(logr.Discard()) // without a logger, envtest prints a stack trace
-	env := &envtest.Environment{BinaryAssetsDirectory: findKubernetes(t), ControlPlaneStartTimeout: 2 * time.Minute}
-	cfg, err := env.Start()
-	if err != nil {
-		t.Fatalf("start the API server: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := env.Stop(); err != nil {
-			t.Errorf("stop the API server: %v", err)
-		}
-	})
+	env := kubetest.Start(t, nil)
 	c := cluster{kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
 	if err := os.WriteFile(c.kubeconfig, env.KubeConfig, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if c.Client, err = client.New(cfg, client.Options{}); err != nil {
+	var err error
+	if c.Client, err = client.New(env.Config, client.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	// The API server creates this namespace in the background, and the chart looks for it.
@@ -68,16 +59,4 @@ func startCluster(t *testing.T) cluster {
 		t.Fatal(err)
 	}
 	return c
-}
-
-// findKubernetes returns the directory of kube-apiserver and etcd, or skips the test.
-func findKubernetes(t *testing.T) string {
-	t.Helper()
-	userCache, _ := os.UserCacheDir() // without one, the test skips below
-	cache := cmp.Or(os.Getenv("CASK_CACHE"), filepath.Join(userCache, "cask"))
-	dir := cmp.Or(os.Getenv("KUBEBUILDER_ASSETS"), filepath.Join(cache, "kube", "bin"))
-	if _, err := os.Stat(filepath.Join(dir, "kube-apiserver")); err != nil {
-		t.Skipf("no API server to test against: %v (run `make kube`, or set KUBEBUILDER_ASSETS)", err)
-	}
-	return dir
 }

@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +28,7 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/app/plugin/checks"
 	"github.com/cask-storage/cask/internal/rules/preflight"
+	"github.com/cask-storage/cask/internal/sys/kubetest"
 	"github.com/cask-storage/cask/internal/sys/repotest"
 )
 
@@ -37,7 +37,7 @@ import (
 type server struct {
 	client.WithWatch
 	env              *envtest.Environment
-	assets, admin    string // directory of kubectl; kubeconfig
+	admin            string // kubeconfig
 	running, maxPods atomic.Int32
 	lastProbe        atomic.Pointer[corev1.Pod]
 }
@@ -51,19 +51,12 @@ func must(t *testing.T, err error) {
 
 func startServer(t *testing.T) *server {
 	t.Helper()
-	userCache, _ := os.UserCacheDir() // without one, the test skips
-	s := &server{assets: cmp.Or(os.Getenv("KUBEBUILDER_ASSETS"), filepath.Join(cmp.Or(os.Getenv("CASK_CACHE"), filepath.Join(userCache, "cask")), "kube", "bin"))}
-	if _, err := os.Stat(filepath.Join(s.assets, "kube-apiserver")); err != nil {
-		t.Skipf("no API server to test against: %v (run `make kube`)", err)
-	}
 	log.SetLogger(logr.Discard()) // without a logger, envtest prints a stack trace
-	s.env = &envtest.Environment{BinaryAssetsDirectory: s.assets, ControlPlaneStartTimeout: 2 * time.Minute}
-	cfg, err := s.env.Start()
-	must(t, err)
-	t.Cleanup(func() { must(t, s.env.Stop()) })
+	s := &server{env: kubetest.Start(t, nil)}
 	types := runtime.NewScheme()
 	must(t, errors.Join(scheme.AddToScheme(types), v1alpha1.AddToScheme(types)))
-	s.WithWatch, err = client.NewWithWatch(cfg, client.Options{Scheme: types})
+	var err error
+	s.WithWatch, err = client.NewWithWatch(s.env.Config, client.Options{Scheme: types})
 	must(t, err)
 	s.admin = filepath.Join(t.TempDir(), "kubeconfig")
 	must(t, os.WriteFile(s.admin, s.env.KubeConfig, 0o600))
@@ -86,7 +79,7 @@ func (s *server) addUser(t *testing.T, name string) string {
 // kubectl runs in the root of the repository.
 func (s *server) kubectl(t *testing.T, stdin, args string) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(s.assets, "kubectl"), append([]string{"--kubeconfig", s.admin, "--cache-dir", t.TempDir()}, strings.Fields(args)...)...)
+	cmd := exec.Command(kubetest.FindProgram(t, "kubectl"), append([]string{"--kubeconfig", s.admin, "--cache-dir", t.TempDir()}, strings.Fields(args)...)...)
 	cmd.Dir, cmd.Stdin = repotest.FindRoot(), strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("kubectl %s: %v\n%s", args, err, out)

@@ -10,16 +10,15 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/cask-storage/cask/internal/sys/kubetest"
 )
 
 // StartProgram runs kube-controller-manager or kube-scheduler against the API server until
 // the test ends. The program listens on no port. The test is skipped if it is missing.
 func StartProgram(t *testing.T, cfg *rest.Config, program string, args ...string) {
 	t.Helper()
-	binary := filepath.Join(assetsDir(t), program)
-	if _, err := os.Stat(binary); err != nil {
-		t.Skipf("no %s to test against: %v (run `make kube`)", program, err)
-	}
+	binary := kubetest.FindProgram(t, program)
 	log, err := os.Create(filepath.Join(t.TempDir(), program+".log"))
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/rules/growth"
 	"github.com/cask-storage/cask/internal/rules/pv"
@@ -32,18 +33,6 @@ func addIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 		}))
 }
 
-// get returns an object of the cache, or nil if there is none.
-func get[T any, P interface {
-	*T
-	client.Object
-}](ctx context.Context, cache client.Reader, key client.ObjectKey) (P, error) {
-	o := P(new(T))
-	if err := cache.Get(ctx, key, o); err != nil {
-		return nil, client.IgnoreNotFound(err)
-	}
-	return o, nil
-}
-
 // gather returns a state without a claim if none is bound to the volume.
 func (r *Reconciler) gather(ctx context.Context, v *v1alpha1.Volume) (s growth.State, err error) {
 	s.Volume = v
@@ -51,10 +40,10 @@ func (r *Reconciler) gather(ctx context.Context, v *v1alpha1.Volume) (s growth.S
 		return s, err
 	}
 	class := client.ObjectKey{Name: storagehelpers.GetPersistentVolumeClaimClass(s.Claim)}
-	if s.Class, err = get[storagev1.StorageClass](ctx, r.Client, class); err != nil || v.Spec.Attachment == nil {
+	if s.Class, err = lookup.Find[storagev1.StorageClass](ctx, r.Client, class); err != nil || v.Spec.Attachment == nil {
 		return s, err
 	}
-	event, err := get[corev1.Event](ctx, r.Client, client.ObjectKey{Namespace: r.Namespace, Name: attachments.EventName(v.Spec.Attachment.Node)})
+	event, err := lookup.Find[corev1.Event](ctx, r.Client, client.ObjectKey{Namespace: r.Namespace, Name: attachments.EventName(v.Spec.Attachment.Node)})
 	if event != nil {
 		report, _ := attachments.Decode(event)
 		s.Fullness = report.FindFullness(v)
@@ -74,7 +63,7 @@ func (r *Reconciler) findClaim(ctx context.Context, volume string) (*corev1.Pers
 		if ref == nil {
 			continue
 		}
-		claim, err := get[corev1.PersistentVolumeClaim](ctx, r.Client, client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name})
+		claim, err := lookup.Find[corev1.PersistentVolumeClaim](ctx, r.Client, client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +97,7 @@ func (r *Reconciler) listExpansions(ctx context.Context) (expansions []growth.Ex
 	}
 	for i := range claims.Items {
 		for _, request := range r.listVolumeOfClaim(ctx, &claims.Items[i]) {
-			v, err := get[v1alpha1.Volume](ctx, r.Client, request.NamespacedName)
+			v, err := lookup.Find[v1alpha1.Volume](ctx, r.Client, request.NamespacedName)
 			if err != nil {
 				return nil, err
 			}

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/internal/rules/growth"
 )
 
@@ -54,7 +55,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) pass(ctx context.Context, volume string) (again time.Duration, err error) {
-	v, err := get[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: volume})
+	v, err := lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: volume})
 	if v == nil || len(v.Status.Replicas) == 0 { // the first status of a new or restored Volume is not for this reconciler to write
 		r.refusals.forget(volume)
 		return 0, err
@@ -104,7 +105,7 @@ func (r *Reconciler) takeStep(ctx context.Context, s growth.State, d growth.Deci
 // waitForCachedPatch lets the next volume count the space that this claim has asked for.
 func (r *Reconciler) waitForCachedPatch(ctx context.Context, old *corev1.PersistentVolumeClaim) error {
 	return wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, cacheTimeout, true, func(ctx context.Context) (bool, error) {
-		claim, err := get[corev1.PersistentVolumeClaim](ctx, r.Client, client.ObjectKeyFromObject(old))
+		claim, err := lookup.Find[corev1.PersistentVolumeClaim](ctx, r.Client, client.ObjectKeyFromObject(old))
 		return claim == nil || claim.ResourceVersion != old.ResourceVersion, err
 	})
 }

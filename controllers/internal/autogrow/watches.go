@@ -2,7 +2,6 @@ package autogrow
 
 import (
 	"context"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -11,9 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/internal/rules/pv"
 )
@@ -26,12 +25,7 @@ func ClaimCache() cache.ByObject {
 // SetupWithManager registers the reconciler when the operator leads. An index starts its watch, and
 // an operator that only stands by should not hold all claims.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		if err := r.register(ctx, mgr); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("set up automatic growth: %w", err)
-		}
-		return nil
-	}))
+	return index.WhenLeading(mgr, "automatic growth", r.register)
 }
 
 func (r *Reconciler) register(ctx context.Context, mgr ctrl.Manager) error {

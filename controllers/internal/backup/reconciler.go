@@ -10,10 +10,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 )
 
 func (s Setup) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	store, err := find[v1alpha1.BackupStore](ctx, s.Client, req.NamespacedName)
+	store, err := lookup.Find[v1alpha1.BackupStore](ctx, s.Client, req.NamespacedName)
 	if store == nil || store.DeletionTimestamp != nil {
 		return ctrl.Result{}, err // its pods go with it
 	}
@@ -38,7 +39,7 @@ func (s Setup) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl.Resul
 }
 
 func (s Setup) reconcileImport(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	b, err := find[v1alpha1.Backup](ctx, s.Client, req.NamespacedName)
+	b, err := lookup.Find[v1alpha1.Backup](ctx, s.Client, req.NamespacedName)
 	if b == nil || !b.Imported() {
 		return ctrl.Result{}, err
 	}

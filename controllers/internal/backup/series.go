@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/controllers/internal/movers"
 	"github.com/cask-storage/cask/controllers/internal/uninstall"
 	"github.com/cask-storage/cask/internal/rules/backups"
@@ -110,7 +111,7 @@ func (r *seriesReconciler) gatherUploads(ctx context.Context, s *state) (err err
 			continue
 		}
 		from := b.Spec.Source
-		if s.volume, err = find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: from.Volume}); err != nil {
+		if s.volume, err = lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: from.Volume}); err != nil {
 			return err
 		}
 		r.askProgress(ctx, s, b)
@@ -118,7 +119,7 @@ func (r *seriesReconciler) gatherUploads(ctx context.Context, s *state) (err err
 		if k := slices.IndexFunc(s.snapshots, isNamed); k >= 0 && s.snapshots[k].Taken() && isSource(&s.snapshots[k], b) {
 			continue
 		}
-		x, err := find[v1alpha1.Snapshot](ctx, r.API, client.ObjectKey{Name: from.Snapshot})
+		x, err := lookup.Find[v1alpha1.Snapshot](ctx, r.API, client.ObjectKey{Name: from.Snapshot})
 		if err != nil {
 			return err
 		}
@@ -171,7 +172,7 @@ func (r *seriesReconciler) start(ctx context.Context, s state, todo plan) (noTur
 		}
 	}
 	if len(todo.start.Sources) > 0 { // with an old lostEpoch, the mover could take a wrong base
-		v, err := find[v1alpha1.Volume](ctx, r.API, client.ObjectKeyFromObject(s.volume))
+		v, err := lookup.Find[v1alpha1.Volume](ctx, r.API, client.ObjectKeyFromObject(s.volume))
 		if v == nil || v.Status.LostEpoch != s.volume.Status.LostEpoch {
 			return err == nil, err
 		}

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/controllers/internal/movers"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/backups"
@@ -171,23 +172,11 @@ func (s Setup) movers() movers.Client {
 	return movers.Client{Client: s.Client, API: s.API, Settings: s.Settings, HTTP: s.HTTP}
 }
 
-// find returns nil if the object does not exist.
-func find[T any, P interface {
-	*T
-	client.Object
-}](ctx context.Context, from client.Reader, key client.ObjectKey) (P, error) {
-	o := P(new(T))
-	if err := from.Get(ctx, key, o); err != nil {
-		return nil, client.IgnoreNotFound(err)
-	}
-	return o, nil
-}
-
 // findStore asks the API server before it calls a store missing: that lets deleted Backups go.
 func (s Setup) findStore(ctx context.Context, name string) (*v1alpha1.BackupStore, error) {
-	store, err := find[v1alpha1.BackupStore](ctx, s.Client, client.ObjectKey{Name: name})
+	store, err := lookup.Find[v1alpha1.BackupStore](ctx, s.Client, client.ObjectKey{Name: name})
 	if store == nil && err == nil && name != "" {
-		store, err = find[v1alpha1.BackupStore](ctx, s.API, client.ObjectKey{Name: name})
+		store, err = lookup.Find[v1alpha1.BackupStore](ctx, s.API, client.ObjectKey{Name: name})
 	}
 	if store == nil || store.DeletionTimestamp != nil { // the garbage collector would delete each new mover
 		return nil, err
@@ -196,7 +185,7 @@ func (s Setup) findStore(ctx context.Context, name string) (*v1alpha1.BackupStor
 }
 
 func (s Setup) findPod(ctx context.Context, name string) (*corev1.Pod, error) {
-	return find[corev1.Pod](ctx, s.Client, client.ObjectKey{Namespace: s.Settings.Namespace, Name: name})
+	return lookup.Find[corev1.Pod](ctx, s.Client, client.ObjectKey{Namespace: s.Settings.Namespace, Name: name})
 }
 
 // warn records an event for each of these conditions that has a new reason to be False.

@@ -24,10 +24,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/internal/rules/pv"
 )
 
@@ -40,12 +40,7 @@ type Reconciler struct{ Client client.Client }
 // SetupWithManager registers the reconciler when the operator leads. One that only stands by should
 // not hold all claims.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		if err := r.register(ctx, mgr); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("set up the bindings of volumes: %w", err)
-		}
-		return nil
-	}))
+	return index.WhenLeading(mgr, "the bindings of volumes", r.register)
 }
 
 func (r *Reconciler) register(ctx context.Context, mgr ctrl.Manager) error {

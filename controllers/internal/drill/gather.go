@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/controllers/internal/protection"
 	"github.com/cask-storage/cask/internal/rules/proof"
 	"github.com/cask-storage/cask/internal/rules/pv"
@@ -22,18 +23,6 @@ import (
 // maxRestoring limits the drills in the cluster that have not reached their Job. Many policies have
 // the same schedule.
 const maxRestoring = 4
-
-// get returns nil for an object that does not exist.
-func get[T any, P interface {
-	*T
-	client.Object
-}](ctx context.Context, from client.Reader, key client.ObjectKey) (P, error) {
-	o := P(new(T))
-	if err := from.Get(ctx, key, o); err != nil {
-		return nil, client.IgnoreNotFound(err)
-	}
-	return o, nil
-}
 
 func pointers[T any](items []T) (all []*T) {
 	for i := range items {
@@ -45,8 +34,8 @@ func pointers[T any](items []T) (all []*T) {
 // gather asks the API server only about policies that have drills.
 func (r *Reconciler) gather(ctx context.Context, key types.NamespacedName) (s state, err error) {
 	s = state{now: time.Now().Truncate(time.Second), settings: r.Movers.Settings, key: key}
-	if s.policy, err = get[v1alpha1.ProtectionPolicy](ctx, r.Client, key); s.policy != nil && (s.policy.Spec.Drill != nil || s.running() != nil) {
-		s.policy, err = get[v1alpha1.ProtectionPolicy](ctx, r.API, key) // an older step would create its objects again
+	if s.policy, err = lookup.Find[v1alpha1.ProtectionPolicy](ctx, r.Client, key); s.policy != nil && (s.policy.Spec.Drill != nil || s.running() != nil) {
+		s.policy, err = lookup.Find[v1alpha1.ProtectionPolicy](ctx, r.API, key) // an older step would create its objects again
 	}
 	if err != nil {
 		return s, err
@@ -58,7 +47,7 @@ func (r *Reconciler) gather(ctx context.Context, key types.NamespacedName) (s st
 		return s, err
 	}
 	if run := s.running(); run != nil && run.Step == v1alpha1.DrillJob {
-		s.cronJob, err = get[batchv1.CronJob](ctx, r.API, client.ObjectKey{Namespace: key.Namespace, Name: run.CronJob})
+		s.cronJob, err = lookup.Find[batchv1.CronJob](ctx, r.API, client.ObjectKey{Namespace: key.Namespace, Name: run.CronJob})
 	}
 	if due := s.findDue(); due != nil && s.policy.Spec.Drill != nil {
 		err = r.readStart(ctx, &s, *due)
@@ -95,7 +84,7 @@ func (r *Reconciler) readClaims(ctx context.Context, s *state) error {
 		lastGood[c.Name] = c.LastGood
 	}
 	for _, pvc := range pointers(all.Items) {
-		bound, err := get[corev1.PersistentVolume](ctx, r.Client, client.ObjectKey{Name: pvc.Spec.VolumeName})
+		bound, err := lookup.Find[corev1.PersistentVolume](ctx, r.Client, client.ObjectKey{Name: pvc.Spec.VolumeName})
 		if err != nil {
 			return err
 		}
@@ -141,8 +130,8 @@ func (r *Reconciler) readObjects(ctx context.Context, s *state) error {
 func (r *Reconciler) readRestored(ctx context.Context, s *state) error {
 	s.have.volumes, s.have.pvs = map[string]*v1alpha1.Volume{}, map[string]*corev1.PersistentVolume{}
 	for _, name := range s.listRestored() {
-		v, volumeErr := get[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: name})
-		p, err := get[corev1.PersistentVolume](ctx, r.Client, client.ObjectKey{Name: name})
+		v, volumeErr := lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: name})
+		p, err := lookup.Find[corev1.PersistentVolume](ctx, r.Client, client.ObjectKey{Name: name})
 		if err := errors.Join(volumeErr, err); err != nil {
 			return err
 		}
@@ -171,7 +160,7 @@ func (s state) listRestored() (names []string) {
 }
 
 func (r *Reconciler) readJob(ctx context.Context, s *state) error {
-	job, err := get[batchv1.Job](ctx, r.API, client.ObjectKey{Namespace: s.key.Namespace, Name: s.jobName()})
+	job, err := lookup.Find[batchv1.Job](ctx, r.API, client.ObjectKey{Namespace: s.key.Namespace, Name: s.jobName()})
 	if job == nil || !r.belongsTo(job, s.key) {
 		return err
 	}
@@ -191,7 +180,7 @@ func (r *Reconciler) readStart(ctx context.Context, s *state, due claim) (err er
 		return err
 	}
 	if name := s.policy.Spec.Drill.CronJob; name != "" {
-		if s.cronJob, err = get[batchv1.CronJob](ctx, r.API, client.ObjectKey{Namespace: s.key.Namespace, Name: name}); err != nil {
+		if s.cronJob, err = lookup.Find[batchv1.CronJob](ctx, r.API, client.ObjectKey{Namespace: s.key.Namespace, Name: name}); err != nil {
 			return err
 		}
 	}

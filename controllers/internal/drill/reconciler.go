@@ -106,12 +106,12 @@ func (r *Reconciler) create(ctx context.Context, s state, o client.Object) error
 	}
 	// The cache can be behind. A quota then refuses the second creation, before its name is compared.
 	existing := reflect.New(kind).Interface().(client.Object)
-	switch lookup := r.API.Get(ctx, client.ObjectKeyFromObject(o), existing); {
-	case lookup == nil && r.belongsTo(existing, s.key):
+	switch getErr := r.API.Get(ctx, client.ObjectKeyFromObject(o), existing); {
+	case getErr == nil && r.belongsTo(existing, s.key):
 		return nil
-	case lookup == nil:
+	case getErr == nil:
 		return refusedError{fmt.Errorf("%s %s exists, and does not belong to the drill; rename it or the policy", kind.Name(), o.GetName())}
-	case apierrors.IsNotFound(lookup) && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)):
+	case apierrors.IsNotFound(getErr) && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)):
 		return refusedError{err}
 	}
 	return err

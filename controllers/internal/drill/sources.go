@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/internal/rules/backups"
 )
 
@@ -129,14 +130,14 @@ func (r *Reconciler) checkStore(ctx context.Context, s state, m v1alpha1.DrillMe
 func (r *Reconciler) readClass(ctx context.Context, spec *v1alpha1.Drill, c claim, m *v1alpha1.DrillMember) (*verdict, error) {
 	m.StorageClass = cmp.Or(spec.StorageClassName, storagehelpers.GetPersistentVolumeClaimClass(c.pvc))
 	m.Block = ptr.Deref(c.pvc.Spec.VolumeMode, "") == corev1.PersistentVolumeBlock
-	class, err := get[storagev1.StorageClass](ctx, r.Client, client.ObjectKey{Name: m.StorageClass})
+	class, err := lookup.Find[storagev1.StorageClass](ctx, r.Client, client.ObjectKey{Name: m.StorageClass})
 	if class == nil || class.Provisioner != v1alpha1.DriverName {
 		return giveUp(reasonInvalidClass, "%q is no StorageClass of Cask; name one in spec.drill.storageClassName", m.StorageClass), err
 	}
 	if ptr.Deref(class.VolumeBindingMode, "") != storagev1.VolumeBindingWaitForFirstConsumer {
 		return r.checkNoFreePV(ctx, class.Name)
 	}
-	live, err := get[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: c.volume})
+	live, err := lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: c.volume})
 	if m.Node = chooseNode(live); m.Node == "" {
 		return giveUp(reasonInvalidClass, "StorageClass %s needs a node, and the live volume is on none; name a class with volumeBindingMode Immediate", class.Name), err
 	}

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,9 +9,10 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
+	"github.com/cask-storage/cask/controllers/internal/lookup"
 )
 
 const (
@@ -23,12 +23,7 @@ const (
 // SetupWithManager registers the reconciler when the operator leads. An index starts its watch, and
 // an operator that only stands by should not hold all claims.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		if err := r.register(ctx, mgr); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("set up drills: %w", err)
-		}
-		return nil
-	}))
+	return index.WhenLeading(mgr, "drills", r.register)
 }
 
 func (r *Reconciler) register(ctx context.Context, mgr ctrl.Manager) error {
@@ -74,7 +69,7 @@ func (r *Reconciler) listPolicyOfVolume(ctx context.Context, o client.Object) []
 	}
 	var key client.ObjectKey
 	key.Namespace, key.Name, _ = strings.Cut(v.Spec.Claim, "/")
-	if c, _ := get[corev1.PersistentVolumeClaim](ctx, r.Client, key); c != nil { // a drill also polls
+	if c, _ := lookup.Find[corev1.PersistentVolumeClaim](ctx, r.Client, key); c != nil { // a drill also polls
 		return r.listPolicyOf(ctx, c)
 	}
 	return nil

@@ -4,10 +4,12 @@ package index
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 )
@@ -27,4 +29,14 @@ func FieldSource(to client.FieldIndexer, kind client.Object, field string, value
 	return Source(to, func(ctx context.Context, to client.FieldIndexer) error {
 		return to.IndexField(ctx, kind, field, values)
 	})
+}
+
+// WhenLeading calls register when the operator leads. what names its controllers in an error.
+func WhenLeading(mgr manager.Manager, what string, register func(context.Context, manager.Manager) error) error {
+	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
+		if err := register(ctx, mgr); err != nil && ctx.Err() == nil {
+			return fmt.Errorf("set up %s: %w", what, err)
+		}
+		return nil
+	}))
 }

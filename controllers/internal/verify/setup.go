@@ -15,9 +15,9 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/controllers/internal/movers"
 )
 
@@ -32,13 +32,10 @@ type Setup struct {
 
 // SetupWithManager registers the reconcilers when the operator leads, because an index starts its watch.
 func (s Setup) SetupWithManager(mgr ctrl.Manager) error {
-	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
+	return index.WhenLeading(mgr, "the verification of backups", func(ctx context.Context, mgr ctrl.Manager) error {
 		r := runner{cache: s.Movers.Client, movers: s.Movers, events: s.Events}
-		if err := errors.Join(backupReconciler{r}.register(ctx, mgr), replicationReconciler{r}.register(mgr)); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("set up the verification of backups: %w", err)
-		}
-		return nil
-	}))
+		return errors.Join(backupReconciler{r}.register(ctx, mgr), replicationReconciler{r}.register(mgr))
+	})
 }
 
 func (r backupReconciler) register(ctx context.Context, mgr ctrl.Manager) error {

@@ -116,16 +116,7 @@ func restoreWithoutKey(r *restoreRig, rng *rand.Rand) {
 // The manifest can be read, and the parts cannot: only the reads of the copy show that.
 func restoreDuringOutage(r *restoreRig, rng *rand.Rand) {
 	want := randomVolume(rng)
-	r.backUp("a", want)
-	r.mountKey(r.identity)
-	r.proxy.SetFaults(func(q s3test.Request) s3test.Fault {
-		if strings.Contains(q.Key, "/parts/") {
-			return s3test.Deny
-		}
-		return s3test.Pass
-	})
-	r.startMover("a", testSize)
-	d, _ := r.startTarget(r.newVolume("a", testSize))
+	d := r.restoreWithFault(want, s3test.Deny)
 	r.acceptLoss(testSize) // an outage is no damage
 	seedtest.Fill(want[:1<<20], rng)
 	r.must(blocktest.Write(d, 0, want[:1<<20])) // it needs nothing from the backup
@@ -138,16 +129,7 @@ func restoreDuringOutage(r *restoreRig, rng *rand.Rand) {
 // The store takes requests, and does not answer.
 func restoreDuringSilence(r *restoreRig, rng *rand.Rand) {
 	want := randomVolume(rng)
-	r.backUp("a", want)
-	r.mountKey(r.identity)
-	r.proxy.SetFaults(func(q s3test.Request) s3test.Fault {
-		if strings.Contains(q.Key, "/parts/") {
-			return s3test.Hang
-		}
-		return s3test.Pass
-	})
-	r.startMover("a", testSize)
-	d, _ := r.startTarget(r.newVolume("a", testSize))
+	d := r.restoreWithFault(want, s3test.Hang)
 	r.awaitHealth(target.ReasonSourceUnreachable, "not at all")
 	r.proxy.SetFaults(nil)
 	holds(r.T, d, want)
@@ -194,4 +176,19 @@ func restoreOtherSize(r *restoreRig, rng *rand.Rand) {
 	r.startMover("a", testSize/2)
 	r.startTarget(r.newVolume("a", testSize/2))
 	r.awaitHealth(target.ReasonSourceInvalid, "another size")
+}
+
+// restoreWithFault backs content up and begins to restore it, while each request for a part has this fault.
+func (r *restoreRig) restoreWithFault(content []byte, fault s3test.Fault) block.Device {
+	r.backUp("a", content)
+	r.mountKey(r.identity)
+	r.proxy.SetFaults(func(q s3test.Request) s3test.Fault {
+		if strings.Contains(q.Key, "/parts/") {
+			return fault
+		}
+		return s3test.Pass
+	})
+	r.startMover("a", testSize)
+	d, _ := r.startTarget(r.newVolume("a", testSize))
+	return d
 }

@@ -21,7 +21,8 @@ func TestLimits(t *testing.T) {
 	v := volumeOf(t, ns)
 	write := func() time.Duration { // 157 MB
 		began := time.Now()
-		sh(t, ns, "app", "dd if=/dev/zero of=/dev/data bs=1M count=150 oflag=direct")
+		// A single writer on a busy machine spends too little of its time at the limit.
+		sh(t, ns, "app", "seq 0 25 125 | xargs -P 6 -I @ dd if=/dev/zero of=/dev/data bs=1M seek=@ count=25 oflag=direct")
 		return time.Since(began)
 	}
 	const atLimit, throttled = 15 * time.Second, `{.status.conditions[?(@.type=="Throttled")].status}`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -274,6 +275,40 @@ func (s replicatedSite) awaitFetched() (bytes int) {
 	return bytes
 }
 
+// snapshotClaims takes the VolumeSnapshots data-NAME and log-NAME.
+func (s replicatedSite) snapshotClaims(name string) {
+	s.t.Helper()
+	for _, claim := range []string{"data", "log"} {
+		s.apply("{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: %s-%s, namespace: %s}, "+
+			"spec: {volumeSnapshotClassName: cask, source: {persistentVolumeClaimName: %[1]s}}}", claim, name, s.ns)
+	}
+	s.kubectl("wait", "volumesnapshot", "data-"+name, "log-"+name, "--for=jsonpath={.status.readyToUse}=true", "--timeout=280s")
+}
+
+// countChanges returns how many bytes of both claims differ from snapshotClaims(since). It deletes the snapshots.
+func (s replicatedSite) countChanges(since string) int {
+	s.t.Helper()
+	s.snapshotClaims("now")
+	said := s.cask("diff data-now data-"+since) + "\n" + s.cask("diff log-now log-"+since)
+	s.kubectl("delete", "volumesnapshot", "data-now", "log-now", "data-"+since, "log-"+since, "--timeout=200s")
+	return sumBytes(s.t, said)
+}
+
+// sumBytes adds up the numbers of bytes that the plugin has printed for the two claims.
+func sumBytes(t *testing.T, said string) (sum int) {
+	t.Helper()
+	amounts := regexp.MustCompile(`(\d+) bytes`).FindAllStringSubmatch(said, -1)
+	if len(amounts) != 2 {
+		t.Fatalf("want two amounts of bytes in:\n%s", said)
+	}
+	for _, amount := range amounts {
+		n, err := strconv.Atoi(amount[1])
+		must(t, err)
+		sum += n
+	}
+	return sum
+}
+
 // TestReplicatedDatabase: PostgreSQL has data and log on two claims. Its site loses the store under
 // load and goes on writing, the other site is promoted by force, and the database moves back.
 func TestReplicatedDatabase(t *testing.T) {
@@ -291,6 +326,7 @@ func TestReplicatedDatabase(t *testing.T) {
 		lostAt := time.Now()
 		b.cask("promote db --force --yes")
 		promotions = append(promotions, time.Since(lostAt))
+		b.snapshotClaims("promoted")
 		b.runPod()
 		b.postgres(startPostgres)
 		_, last := b.checkDatabase()
@@ -303,9 +339,14 @@ func TestReplicatedDatabase(t *testing.T) {
 		want, _ := b.checkDatabase()
 		b.stopPod()
 		b.await("its last point", func(st v1alpha1.ReplicationStatus) bool { return st.Idle })
-		said := a.rejoin()
-		t.Logf("failover %d: consistent, %.1f s of commits lost, attachable after %.1f s; the resync has fetched %.1f MiB\n%s",
-			round+1, losses[round].Seconds(), promotions[round].Seconds(), float64(a.awaitFetched())/(1<<20), said)
+		won, lost := b.countChanges("promoted"), sumBytes(t, a.rejoin())
+		fetched := a.awaitFetched()
+		t.Logf("failover %d: consistent, %.1f s of commits lost, attachable after %.1f s", round+1, losses[round].Seconds(), promotions[round].Seconds())
+		ratio := float64(fetched) / float64(won+lost)
+		t.Logf("failback %d: %d bytes fetched, %.2f times what the winner (%d) and the loser (%d) changed", round+1, fetched, ratio, won, lost)
+		if ratio > 1.1 {
+			t.Errorf("failback %d has fetched more than the differences", round+1)
+		}
 		b.cask("demote db")
 		a.cask("promote db")
 		a.runPod()

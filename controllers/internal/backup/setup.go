@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,14 +12,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/controllers/internal/movers"
 	"github.com/cask-storage/cask/controllers/internal/resources"
@@ -46,12 +44,7 @@ const (
 
 // SetupWithManager registers the reconcilers and what wakes them.
 func (s Setup) SetupWithManager(mgr ctrl.Manager) error {
-	var once sync.Once
-	var failed error
-	indexes := source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-		once.Do(func() { failed = addIndexes(ctx, mgr.GetFieldIndexer()) }) // before the first pass
-		return failed
-	})
+	indexes := index.Source(mgr.GetFieldIndexer(), addIndexes)
 	by, series := handler.EnqueueRequestsFromMapFunc, &seriesReconciler{Setup: s}
 	return errors.Join(
 		ctrl.NewControllerManagedBy(mgr).Named("backupstore").WatchesRawSource(indexes).

@@ -13,14 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/index"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
@@ -65,9 +64,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	})
 	b := ctrl.NewControllerManagedBy(mgr).Named("replication").WithOptions(controller.Options{MaxConcurrentReconciles: workers})
 	for _, kind := range []client.Object{&v1alpha1.Replication{}, &v1alpha1.Volume{}, &v1alpha1.Snapshot{}, &appsv1.Deployment{}} {
-		b = b.Watches(kind, byLabel).WatchesRawSource(source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
-			return mgr.GetFieldIndexer().IndexField(ctx, kind, indexLabel, listLabel) // before the first pass
-		}))
+		b = b.Watches(kind, byLabel).WatchesRawSource(index.FieldSource(mgr.GetFieldIndexer(), kind, indexLabel, listLabel))
 	}
 	return b.Complete(r)
 }

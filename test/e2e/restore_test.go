@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,6 +14,8 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
+var restoreMiB = flag.Int("restore-mib", 100, "how much data the claim of TestRestoreByID has; it is four times as large")
+
 // TestRestoreByID restores a deleted backup into another namespace, through a store that has no
 // Backup object, as a new cluster would. The pod runs before the copy ends, and outlasts the mover.
 func TestRestoreByID(t *testing.T) {
@@ -20,8 +23,8 @@ func TestRestoreByID(t *testing.T) {
 	ns := namespace(t)
 	class(t, ns, single)
 	first := newBackupStore(t, ns)
-	using(t, ns, "app", "", pvc{name: "data"})
-	sum := sh(t, ns, "app", "dd if=/dev/urandom of=/data/file bs=1M count=100 conv=fsync 2>/dev/null; md5sum < /data/file")
+	using(t, ns, "app", "", pvc{name: "data", size: fmt.Sprintf("%dMi", *restoreMiB*4)})
+	sum := sh(t, ns, "app", fmt.Sprintf("dd if=/dev/urandom of=/data/file bs=1M count=%d conv=fsync 2>/dev/null; md5sum < /data/file", *restoreMiB))
 	take(t, fmt.Sprintf(oneSnapshot, "nightly", ns, first.snapshotClass))
 	id := handle(t, ns, "nightly")
 	kubectl(t, "-n", ns, "delete", "volumesnapshot/nightly", "pod/app", "pvc/data")
@@ -46,6 +49,8 @@ func TestRestoreByID(t *testing.T) {
 		restore(t, own, store)
 		ready(t, own, "app")
 		t.Logf("the pod is ready %v after the command has begun", time.Since(began).Round(time.Second))
+		// From here on the copy takes about half a minute at any size.
+		mergePatch(t, theStore(store.name), fmt.Sprintf(`{"spec":{"bandwidth":"%dMB/s"}}`, max(3, *restoreMiB*3/100)))
 		volume := volumeOf(t, own)
 		mover := volumePods(volume, v1alpha1.LabelRole+"="+v1alpha1.RoleMover)
 		if getField(t, theVolume(volume), "{.status.source.copied}") == "true" {

@@ -238,16 +238,14 @@ func (t *Target) close(err error) {
 // release gives the epoch back, so that the next target need not wait for
 // this one's lease to run out.
 func (t *Target) release(ctx context.Context) {
-	rec := t.core.Record()
-	if t.stopErr != nil || rec.Holder != t.cfg.Volume.Instance {
+	next, ok := t.core.Released()
+	if t.stopErr != nil || !ok {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	next := rec
-	next.Holder = ""
-	if err := t.cfg.Authority.CompareAndSwap(ctx, rec, next); err != nil {
-		t.cfg.Log.Warn("cannot give the epoch back; the next target waits until the lease ends", "epoch", rec.Epoch, "err", err)
+	if err := t.cfg.Authority.CompareAndSwap(ctx, t.core.Record(), next); err != nil {
+		t.cfg.Log.Warn("cannot give the epoch back; the next target waits until the lease ends", "epoch", next.Epoch, "err", err)
 	}
 }
 

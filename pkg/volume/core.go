@@ -93,6 +93,14 @@ func (c *Core) Epoch() history.Epoch { return c.rec.Epoch }
 // Record is the record of this core's epoch.
 func (c *Core) Record() Record { return c.rec }
 
+// Released returns the record by which a closed core gives its epoch back. It lets the next target
+// serve at once, so ok is false while a target before this one may still have a lease.
+func (c *Core) Released() (next Record, ok bool) {
+	next = c.rec
+	next.Holder = ""
+	return next, c.rec.Holder == c.cfg.Instance && (c.recovery.served || c.recovery.released)
+}
+
 // Size is the size that hosts may use: after the last acknowledged operation, or as
 // recovery has found it. settled is false while recovery has not ended.
 func (c *Core) Size() (size uint64, settled bool) {

@@ -21,6 +21,7 @@ type recovery struct {
 	*shared
 	retryAt  Time // in Loading: the record is read then; 0: an answer is due
 	released bool // the last target ended in good order: its lease is over
+	served   bool // it has been Serving: the leases of all older targets are over
 	accepts  bool // requests are accepted: no older target can acknowledge writes
 	chooseAt Time // in Fencing: the history is chosen then; 0: it cannot be chosen yet
 	chosenAt Time
@@ -45,7 +46,7 @@ func (r *recovery) advance() {
 		r.passBarrier()
 	}
 	if r.phase == Leasing && (r.released || mutant.On(mutant.NoLeaseWait) || r.now >= r.chosenAt+r.cfg.Timing.LeaseWait) {
-		r.phase, r.log.served = Serving, r.log.size
+		r.phase, r.served, r.log.served = Serving, true, r.log.size
 	}
 }
 

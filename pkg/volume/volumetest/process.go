@@ -471,13 +471,10 @@ func (t *target) retire(deadline volume.Time) {
 		w.after(w.between(ms, 20*ms), func() { t.retire(deadline) })
 		return
 	}
-	rec := t.core.Record()
 	t.step(func() { t.core.Close(block.ErrFenced) })
 	t.kill()
-	if rec.Holder == t.name {
-		next := rec
-		next.Holder = ""
-		w.swap(t, volume.Action{Old: rec, Next: next})
+	if next, ok := t.core.Released(); ok {
+		w.swap(t, volume.Action{Old: t.core.Record(), Next: next})
 	}
 }
 

@@ -124,6 +124,14 @@ func TestReplicaLeavesAtTheEnd(t *testing.T) {
 	}
 }
 
+// TestStopBeforeServing: in this run a target stops right after it has acquired its epoch, while an
+// older one still serves reads.
+func TestStopBeforeServing(t *testing.T) {
+	if _, broken := Run(options(194381100)); broken != nil {
+		t.Fatal(broken)
+	}
+}
+
 // TestReplay: a run depends on its options only. Otherwise a seed could not be repeated.
 func TestReplay(t *testing.T) {
 	for s := uint64(101); s < 113; s++ {

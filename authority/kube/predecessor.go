@@ -17,7 +17,7 @@ const (
 	// at once. A target that is gone counts as serving for so long only if the operator is down too.
 	maxStandby   = 5 * time.Minute
 	maxStop      = 5 * time.Second  // once it no longer serves
-	maxRecovery  = 30 * time.Second // for a successor that does not serve, unless its pod is gone
+	maxRecovery  = 30 * time.Second // for a successor that does not serve, unless it has served and its pod is gone
 	standbyCheck = 20 * time.Millisecond
 )
 

@@ -98,7 +98,7 @@ func (c *Core) Record() Record { return c.rec }
 func (c *Core) Released() (next Record, ok bool) {
 	next = c.rec
 	next.Holder = ""
-	return next, c.rec.Holder == c.cfg.Instance && (c.recovery.served || c.recovery.released)
+	return next, c.rec.Holder == c.cfg.Instance && c.recovery.served
 }
 
 // Size is the size that hosts may use: after the last acknowledged operation, or as

@@ -27,7 +27,7 @@ func TestReleased(t *testing.T) {
 			c.recovery.start()
 			c.Loaded(c.now, c.rec, nil)
 		}, true},
-		{"the one before has given its epoch back", "", swapped, true},
+		{"the record has no holder, but may be an old copy", "", swapped, false},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			c := New(Config{Instance: "t", Level: "quorum", Timing: DefaultTiming()})

@@ -12,7 +12,8 @@ total=0
 while IFS=: read -r file target; do
   package=./$(dirname "$file")
   [[ $package/$target =~ ${FUZZ_ONLY:-.} ]] || continue
-  out=$(go test "$package" -run '^$' -fuzz "^$target\$" -fuzztime "${FUZZ_TIME:-30s}" -parallel "${FUZZ_WORKERS:-1}" 2>&1) ||
+  # By default Go shrinks each new input for a minute, which leaves a target with large inputs no time.
+  out=$(go test "$package" -run '^$' -fuzz "^$target\$" -fuzztime "${FUZZ_TIME:-30s}" -fuzzminimizetime 20x -parallel "${FUZZ_WORKERS:-1}" 2>&1) ||
     { [[ $out == *'context deadline exceeded'* && $out != *'Failing input'* ]]; } || # Go's, when the time is up
     die "$package $target:"$'\n'"$out"
   n=$(sed -n 's/.*execs: \([0-9]*\).*/\1/p' <<<"$out" | tail -1)

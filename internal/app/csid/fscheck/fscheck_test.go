@@ -92,7 +92,7 @@ func (i image) expect(state proof.FileSystemState, detail string) {
 
 const blockSize = 4096
 
-// newExt4 has the files a and b, with the inodes 12 and 13.
+// newExt4 has the files a and b. Their inode numbers depend on the version of mkfs.
 func newExt4(t *testing.T) image {
 	i := newImage(t, 32<<20)
 	i.run("", "mkfs.ext4", "-q", "-F", "-b", strconv.Itoa(blockSize))
@@ -124,10 +124,13 @@ func TestExt4(t *testing.T) {
 			i.addFile("root", content)
 			i.debugfs("journal_open", "journal_write -b "+strconv.FormatInt(block, 10)+" root", "journal_close")
 		}, proof.FileSystemClean, ""},
-		"a deleted file was open":  {func(i image) { i.debugfs("unlink b", "sif <13> links_count 0", "ssv last_orphan 13") }, proof.FileSystemClean, ""},
+		"a deleted file was open": {func(i image) {
+			inode := strconv.FormatInt(i.findNumber(`Inode: (\d+)`, i.debugfs("stat b")), 10)
+			i.debugfs("unlink b", "sif <"+inode+"> links_count 0", "ssv last_orphan "+inode)
+		}, proof.FileSystemClean, ""},
 		"the summary is outdated":  {func(i image) { i.debugfs("ssv free_blocks_count 5") }, proof.FileSystemClean, ""},
 		"that block is lost":       {func(i image) { tearRoot(i) }, proof.FileSystemDamaged, "Directory inode 2"},
-		"an inode is lost":         {func(i image) { i.debugfs("clri a") }, proof.FileSystemDamaged, "deleted/unused inode 12"},
+		"an inode is lost":         {func(i image) { i.debugfs("clri a") }, proof.FileSystemDamaged, "'a' in / (2) has deleted/unused inode"},
 		"the kernel saw the error": {func(i image) { i.debugfs("sif a links_count 5", "ssv state 2") }, proof.FileSystemDamaged, "ref count is 5"},
 		"the superblock is lost":   {func(i image) { i.write(0, make([]byte, blockSize)) }, proof.FileSystemDamaged, "no file system"},
 	} {

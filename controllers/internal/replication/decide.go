@@ -120,7 +120,8 @@ func (p *pass) rebuildStatus() {
 	case labels[""], len(labels) == 0 && r.Spec.Role == v1alpha1.RolePrimary:
 		p.st.Phase = v1alpha1.PhasePrimary
 	}
-	if p.st.Point = p.findPulledRound(); p.st.Point != nil {
+	// A primary forgets what it has seen in the store: that is how a person makes it give way.
+	if p.st.Point = p.findPulledRound(); p.st.Point != nil && p.st.Phase == v1alpha1.PhaseStandby {
 		p.st.Stored = p.st.Point.ReplicationPoint.DeepCopy()
 	}
 }

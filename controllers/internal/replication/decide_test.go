@@ -423,6 +423,31 @@ func TestResyncAcceptsAStoreThatWentBack(t *testing.T) {
 	w.expectSame(a, b)
 }
 
+// A site that was promoted and has not published yet still has the snapshots of its last pull.
+func TestNewReplicationGivesWayToAStoreThatWentBack(t *testing.T) {
+	w, a, b := startSites(t)
+	earlier := w.bucket
+	for range 12 {
+		a.write(1)
+		w.run(20)
+	}
+	b.cutOff = true
+	b.ask(local)
+	w.run(10)
+	w.bucket = earlier
+	a.startAgain()
+	w.run(10)
+	a.ask(force)
+	w.run(20)
+	b.cutOff = false
+	b.createReplication(v1alpha1.RolePrimary)
+	w.run(10)
+	b.expect(v1alpha1.PhaseSuperseded, v1alpha1.PhaseSuperseded)
+	b.ask(resync)
+	w.run(30)
+	w.expectSame(a, b)
+}
+
 // Kubernetes does not learn that a superseded site has withdrawn an attachment, so it does not
 // attach the claim again while the node has a pod for it.
 func TestPrimaryReportsStaleAttachment(t *testing.T) {

@@ -214,12 +214,16 @@ func (c *conn) logout(p *iscsi.PDU) error {
 		c.complete(cmd)
 		return nil
 	}
-	answered := make(chan struct{})
-	w := newWaiter(func() { c.complete(cmd); close(answered) })
+	drained := make(chan struct{})
+	w := newWaiter(func() { close(drained) })
 	c.abortMatching(w, noAnswer, func(*command) bool { return true })
 	w.release()
 	select {
-	case <-answered:
+	case <-drained:
+		if c.sess != nil {
+			c.sess.nexus.Detach() // the answer says that a RESERVE(6) is released
+		}
+		c.complete(cmd)
 	case <-c.ctx.Done():
 	}
 	return errLoggedOut

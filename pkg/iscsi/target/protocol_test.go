@@ -361,17 +361,26 @@ func TestPings(t *testing.T) {
 
 func TestLogout(t *testing.T) {
 	r := newRig(t, target.Config{}, blocktest.Options{})
-	s := r.dial(t, iscsitest.Options{})
+	s, other := r.dial(t, iscsitest.Options{}), r.dial(t, iscsitest.Options{ISID: 9})
+	reserve := func(s *iscsitest.Session, want scsi.Status) {
+		t.Helper()
+		if got, _ := run(t, s, iscsitest.Command{CDB: cdb(scsi.Reserve6)}); got != want {
+			t.Errorf("RESERVE(6): %v, want %v", got, want)
+		}
+	}
+	reserve(s, scsi.Good)
+	reserve(other, scsi.ReservationConflict)
 	s.Request(iscsi.OpLogout, 3)
 	must(t, s.SendNow(nil))
 	p, _, err := s.Recv()
 	if err != nil || p.Opcode() != iscsi.OpLogoutResp || p.Header[2] != 0 {
 		t.Errorf("logout: %v, %v", p, err)
 	}
+	reserve(other, scsi.Good) // the first connection is still open
 	if _, _, err := s.Recv(); !errors.Is(err, io.EOF) {
 		t.Errorf("after the logout: %v", err)
 	}
-	waittest.For(t, "the session ends", func() bool { return len(r.Sessions()) == 0 })
+	waittest.For(t, "the session ends", func() bool { return len(r.Sessions()) == 1 })
 }
 
 // TestLies: PDUs that break the protocol end the connection. If possible, the target

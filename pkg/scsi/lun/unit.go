@@ -220,7 +220,7 @@ func (m *Map) Attach(port string) *Nexus {
 }
 
 // Detach ends the nexus and releases what it reserved with RESERVE(6). Its tasks must
-// have ended.
+// have ended. A second call does nothing.
 func (n *Nexus) Detach() {
 	n.m.mu.Lock()
 	delete(n.m.nexuses, n)

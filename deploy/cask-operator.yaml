@@ -2880,6 +2880,47 @@ spec:
                   when unknown.
                 maxLength: 317
                 type: string
+              clients:
+                description: The nodes that may mount the share now.
+                items:
+                  description: |-
+                    VolumeHost is one of several nodes that may write to a volume. The CSI controller adds and removes
+                    it, and the operator sets fence.
+                  properties:
+                    fence:
+                      description: |-
+                        Why the node is not admitted now. Withdrawn means that the node is lost, and is admitted again
+                        if it returns in time. Revoked means that its pods were started elsewhere, so this ID is never
+                        admitted again.
+                      enum:
+                      - Withdrawn
+                      - Revoked
+                      type: string
+                    id:
+                      description: Unique ID of this attachment. A host that reconnects
+                        with an older ID is rejected.
+                      maxLength: 64
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    node:
+                      description: Name of the node.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    readOnly:
+                      description: Whether the volume is attached read-only.
+                      type: boolean
+                  required:
+                  - id
+                  - node
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-map-keys:
+                - node
+                x-kubernetes-list-type: map
               clone:
                 description: |-
                   When a clone or restored volume copies the data of its source. With background (the
@@ -3062,6 +3103,17 @@ spec:
                   Whether replicas in other pools move to spec.pool, one at a time. Otherwise spec.pool
                   applies only to new replicas.
                 type: boolean
+              nfsAllow:
+                description: |-
+                  Address ranges, in CIDR notation, that may mount the share with plain NFS 4.1 or 4.2. Their
+                  root user is mapped to nobody.
+                items:
+                  maxLength: 49
+                  pattern: ^[0-9a-f.:]+/[0-9]{1,3}$
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: set
               pool:
                 description: Name of the StoragePool for the replicas. Any pool when
                   empty.
@@ -3188,6 +3240,19 @@ spec:
                 maximum: 7
                 minimum: 1
                 type: integer
+              share:
+                description: |-
+                  Whether the volume is a file system that several nodes share. Its attachment is then that of
+                  the share's pod.
+                type: boolean
+              shareService:
+                description: Type of the Service for plain NFS and SMB. Defaults to
+                  ClusterIP.
+                enum:
+                - ClusterIP
+                - NodePort
+                - LoadBalancer
+                type: string
               size:
                 anyOf:
                 - type: integer
@@ -3215,6 +3280,17 @@ spec:
                 - message: sleepAfter must be at least 10s; omit it to keep the volume
                     awake
                   rule: duration(self) >= duration('10s')
+              smbOwner:
+                description: User and group that all SMB accounts act as, as UID:GID.
+                  Defaults to 1000:1000.
+                pattern: ^[0-9]{1,10}:[0-9]{1,10}$
+                type: string
+              smbSecret:
+                description: |-
+                  Name of the Secret with the accounts for SMB, in the namespace of the volume's pods. Each key
+                  is a user name, and its value the password. When absent, there is no SMB server.
+                maxLength: 253
+                type: string
               source:
                 description: |-
                   Snapshot that the volume is cloned or restored from. The volume can be used immediately,
@@ -3237,6 +3313,52 @@ spec:
                 - size
                 - snapshot
                 type: object
+              writers:
+                description: |-
+                  The nodes that may write to a raw block volume with ReadWriteMany now, in place of an
+                  attachment.
+                items:
+                  description: |-
+                    VolumeHost is one of several nodes that may write to a volume. The CSI controller adds and removes
+                    it, and the operator sets fence.
+                  properties:
+                    fence:
+                      description: |-
+                        Why the node is not admitted now. Withdrawn means that the node is lost, and is admitted again
+                        if it returns in time. Revoked means that its pods were started elsewhere, so this ID is never
+                        admitted again.
+                      enum:
+                      - Withdrawn
+                      - Revoked
+                      type: string
+                    id:
+                      description: Unique ID of this attachment. A host that reconnects
+                        with an older ID is rejected.
+                      maxLength: 64
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    node:
+                      description: Name of the node.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[^:]+$
+                      type: string
+                    readOnly:
+                      description: Whether the volume is attached read-only.
+                      type: boolean
+                  required:
+                  - id
+                  - node
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-map-keys:
+                - node
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: at most 24 nodes can write
+                  rule: size(self) <= 24
               zones:
                 description: |-
                   Zones that the quorum is counted in, by the nodes' label topology.kubernetes.io/zone:
@@ -3292,6 +3414,15 @@ spec:
                 with locality strict'
               rule: '!has(self.locality) || self.locality != ''strict'' || has(oldSelf.locality)
                 && oldSelf.locality == ''strict'''
+            - message: writers exclude an attachment, readOnly and share
+              rule: '!has(self.writers) || !has(self.attachment) && !has(self.readers)
+                && !(has(self.readOnly) && self.readOnly) && !(has(self.share) &&
+                self.share)'
+            - message: a share needs authentication nodes, and cannot be readOnly
+              rule: '!(has(self.share) && self.share) || has(self.authentication)
+                && self.authentication == ''nodes'' && !(has(self.readOnly) && self.readOnly)'
+            - message: only a share has clients
+              rule: '!has(self.clients) || has(self.share) && self.share'
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,
@@ -3671,6 +3802,29 @@ spec:
                 description: When the last scrub ended that the volume was woken for.
                 format: date-time
                 type: string
+              share:
+                description: Where the share is served. Absent for other volumes.
+                properties:
+                  address:
+                    description: |-
+                      Address for nodes, as host:port. It belongs to a Service that outlives the pod. Written by the
+                      operator.
+                    type: string
+                  clients:
+                    description: |-
+                      IDs of the clients that may be connected. An ID is added before its node is admitted, and
+                      removed only after the server has finished that node's last request.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: set
+                  node:
+                    description: Name of the node that the pod runs on.
+                    type: string
+                  pod:
+                    description: Name of the share's pod.
+                    type: string
+                type: object
               size:
                 anyOf:
                 - type: integer
@@ -3799,6 +3953,14 @@ spec:
                   pod:
                     description: Name of the target's pod.
                     type: string
+                  writers:
+                    description: |-
+                      IDs of the entries of spec.writers whose hosts may be connected, with the same promise as
+                      attachment.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: set
                   zone:
                     description: Zone of the node. Written by the operator.
                     type: string

@@ -20,7 +20,7 @@ const ReasonInRecycleBin = "InRecycleBin"
 // InBin reports whether the volume's claim was deleted, so that it is gone for its users. With a
 // deletionTimestamp it has been purged. Only a release without a recycle bin attaches a marked volume.
 func (v *Volume) InBin() bool {
-	return v.Annotations[AnnotationDeleted] != "" && len(v.Attachments()) == 0
+	return v.Annotations[AnnotationDeleted] != "" && len(v.Users()) == 0
 }
 
 // MaySleep reports whether the volume stops its pods when nothing needs it.

@@ -23,6 +23,9 @@ import (
 // +kubebuilder:validation:XValidation:rule="has(self.readOnly) && self.readOnly ? has(self.source) && !has(self.attachment) : !has(self.readers)",message="a readOnly volume has a source, and readers in place of an attachment"
 // +kubebuilder:validation:XValidation:rule="!has(self.locality) || self.locality != 'strict' || self.replicas == 1 && has(self.preferredNode) && size(self.preferredNode) > 0",message="locality strict needs replicas 1 and a preferredNode"
 // +kubebuilder:validation:XValidation:rule="!has(self.locality) || self.locality != 'strict' || has(oldSelf.locality) && oldSelf.locality == 'strict'",message="locality cannot become strict: clone the claim into a StorageClass with locality strict"
+// +kubebuilder:validation:XValidation:rule="!has(self.writers) || !has(self.attachment) && !has(self.readers) && !(has(self.readOnly) && self.readOnly) && !(has(self.share) && self.share)",message="writers exclude an attachment, readOnly and share"
+// +kubebuilder:validation:XValidation:rule="!(has(self.share) && self.share) || has(self.authentication) && self.authentication == 'nodes' && !(has(self.readOnly) && self.readOnly)",message="a share needs authentication nodes, and cannot be readOnly"
+// +kubebuilder:validation:XValidation:rule="!has(self.clients) || has(self.share) && self.share",message="only a share has clients"
 type VolumeSpec struct {
 	// Size of the block device that the application sees, in bytes; a multiple of 1Mi. It
 	// can grow at any time. A larger size that the volume has not reached yet can be
@@ -171,7 +174,20 @@ type VolumeSpec struct {
 	// +listMapKey=node
 	// +kubebuilder:validation:MaxItems=24
 	Readers []VolumeAttachment `json:"readers,omitempty"`
+	// The nodes that may write to a raw block volume with ReadWriteMany now, in place of an
+	// attachment.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="size(self) <= 24",message="at most 24 nodes can write"
+	Writers Hosts `json:"writers,omitempty"`
+	// Whether the volume is a file system that several nodes share. Its attachment is then that of
+	// the share's pod.
+	// +optional
+	Share bool `json:"share,omitempty"`
+	// The nodes that may mount the share now.
+	// +optional
+	Clients Hosts `json:"clients,omitempty"`
 
+	ShareAccess  `json:",inline"`
 	IOLimits     `json:",inline"`
 	VolumeGrowth `json:",inline"`
 }
@@ -312,6 +328,11 @@ type VolumeTarget struct {
 	// is admitted, and cleared only after the last one was disconnected: when empty, this
 	// target serves no host.
 	Attachment string `json:"attachment,omitempty"`
+	// IDs of the entries of spec.writers whose hosts may be connected, with the same promise as
+	// attachment.
+	// +optional
+	// +listType=set
+	Writers []string `json:"writers,omitempty"`
 	// ID of the oldest attachment and a digest of the keys that it received, as ID:digest.
 	// Written by the operator.
 	// +optional
@@ -400,6 +421,9 @@ type VolumeStatus struct {
 	// epoch.
 	// +optional
 	Target VolumeTarget `json:"target,omitempty"`
+	// Where the share is served. Absent for other volumes.
+	// +optional
+	Share *VolumeShare `json:"share,omitempty"`
 	// Replicas of the volume, including those that are being removed.
 	// +listType=map
 	// +listMapKey=id
@@ -678,17 +702,21 @@ func (v *Volume) Copying() bool {
 // Linked reports whether the volume copies its source only when that is deleted.
 func (v *Volume) Linked() bool { return v.Spec.Clone == CloneLinked || v.Spec.ReadOnly }
 
-// Attachments lists the attachments of all nodes that may use the volume now.
+// Attachments lists the attachments of all nodes that have the volume as a block device. See also Users.
 func (v *Volume) Attachments() []VolumeAttachment {
 	if a := v.Spec.Attachment; a != nil {
 		return []VolumeAttachment{*a}
+	}
+	if len(v.Spec.Writers) > 0 {
+		return v.Spec.Writers.Attachments()
 	}
 	return v.Spec.Readers
 }
 
 // InUse reports whether a host has the volume, or may get it without a new attachment.
 func (v *Volume) InUse() bool {
-	return len(v.Attachments()) > 0 || v.Status.Target.Attachment != "" || len(v.Spec.Initiators) > 0 || v.Annotations[AnnotationFenced] != ""
+	connected := v.Status.Target.Attachment != "" || len(v.Status.Target.Writers) > 0
+	return len(v.Users()) > 0 || connected || len(v.Spec.Initiators) > 0 || v.Annotations[AnnotationFenced] != ""
 }
 
 // RollingBack reports whether a rollback to a snapshot is in progress.

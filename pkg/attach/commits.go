@@ -14,6 +14,8 @@ const commitWrites = 4
 // commits saves the flush of a commit its way to the target, by making the writes stable at
 // once. The loop device passes no FUA on: it sends a write, and then a flush.
 type commits struct {
+	shared bool // other hosts write too, so each flush is needed, and FUA saves nothing
+
 	mu       sync.Mutex
 	writes   int    // since the last flush
 	expected bool   // the last flush came after a few writes
@@ -27,7 +29,7 @@ func (c *commits) fua() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writes++
-	return c.expected && c.writes <= commitWrites
+	return !c.shared && c.expected && c.writes <= commitWrites
 }
 
 // ended notes the end of a request, before the kernel hears of it.
@@ -42,7 +44,7 @@ func (c *commits) ended(r *block.Request, err error) {
 // flush calls do, unless every change that has ended is stable.
 func (c *commits) flush(do func() error) error {
 	c.mu.Lock()
-	covers, needed := c.unstable, !c.known || c.unstable != c.flushed
+	covers, needed := c.unstable, c.shared || !c.known || c.unstable != c.flushed
 	if c.writes > 0 {
 		c.expected, c.writes = c.writes <= commitWrites, 0
 	}

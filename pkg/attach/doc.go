@@ -35,7 +35,8 @@
 // split. fsync is Flush, punching a hole Unmap, zeroing a range WriteZeroes.
 //
 // While a few writes and a flush take turns, as in a database, the writes are
-// sent with FUA. Their flush then has nothing to do, and is answered here.
+// sent with FUA. Their flush then has nothing to do, and is answered here, unless
+// other hosts write too.
 //
 // # A dead target
 //

@@ -34,6 +34,8 @@ type Options struct {
 	// losetup shows it.
 	Name     string
 	ReadOnly bool
+	// Shared says that other hosts write to the Device too. A flush covers their writes.
+	Shared bool
 	// Helper is the command line of a process that runs RunHelper.
 	Helper []string
 	// Found is called with the identity of the served file before a loop
@@ -62,6 +64,7 @@ func Serve(ctx context.Context, o Options) (*Attachment, error) {
 	if err != nil {
 		return nil, fmt.Errorf("attach volume %s: %w", o.Name, err)
 	}
+	f.commits.shared = o.Shared
 	o.Name = FilePrefix + o.Name
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("attach volume %s: %w", o.Name, err)

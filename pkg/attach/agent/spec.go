@@ -23,6 +23,10 @@ type Spec struct {
 	// Frontend is what the target speaks: NVMe/TCP when empty. The names of
 	// iSCSI are the NQNs' by IQN.
 	Frontend string `json:"frontend,omitempty"`
+	// Shared says that other hosts write too, so that a flush must always reach the target.
+	Shared bool `json:"shared,omitempty"`
+	// TLS says that the connection to a share is encrypted.
+	TLS bool `json:"tls,omitempty"`
 }
 
 // Request is a Spec and what its host and target prove themselves with, by

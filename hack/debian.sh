@@ -4,6 +4,7 @@
 # machine. FOLDER/var/lib/dpkg/status.d has the description of each package, where
 # scanners look for it. PACKAGE- leaves out a package and what only that one needs.
 # PACKAGE:/FILE takes only that file and the license, without what the package depends on.
+# The packages are Debian 12's. With DEBIAN=13 they are Debian 13's, and PACKAGE/trixie-backports works.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
@@ -11,7 +12,18 @@ set -euo pipefail
 foreign_apt() {
   apt-get -q -y -o APT::Architecture="$ARCH" -o APT::Architectures="$ARCH" -o APT::Sandbox::User=root \
     -o APT::Install-Recommends=false -o Dir::State::status="$WORK/status" -o Dir::State::lists="$WORK/lists" \
-    -o Dir::Cache="$WORK/cache" -o Dir::Etc::sourcelist="$(debian_source)" -o Dir::Etc::sourceparts=- "$@" >>"$LOG" 2>&1 || die "apt-get $1 for $ARCH failed; read $LOG"
+    -o Dir::Cache="$WORK/cache" -o Dir::Etc::sourcelist=- -o Dir::Etc::sourceparts="$WORK/sources" "$@" >>"$LOG" 2>&1 || die "apt-get $1 for $ARCH failed; read $LOG"
+}
+
+write_sources() {
+  local bookworm own
+  bookworm=$(debian_source)
+  own=$WORK/sources/debian.${bookworm##*.}
+  mkdir "$WORK/sources"
+  cp "$bookworm" "$own"
+  [ "${DEBIAN:-12}" = 13 ] || return 0
+  sed -i -E 's/ bookworm-backports\b//; s/ bookworm\b/ trixie/g' "$own"
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(debian_mirror) trixie-backports main" >"$WORK/sources/backports.list"
 }
 
 # leave_out PACKAGE... has apt believe that these are there.
@@ -45,6 +57,8 @@ main() {
     ln -s "usr/$folder" "$OUT/$folder"
   done
   : >"$LOG"
+  write_sources
+  [ "$ARCH" != amd64 ] || [ "${DEBIAN:-12}" = 12 ] || { mkdir "$OUT/usr/lib64" && ln -s usr/lib64 "$OUT/lib64"; }
   foreign_apt update
   foreign_apt --download-only install "${wanted[@]}"
   for file in "$WORK"/cache/archives/*.deb; do unpack "$file"; done

@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"cmd"},
 	{"internal/app"},
 	{"controllers", "csi", "authority"},
-	{"internal/pool", "internal/snapshotio", "internal/backup"},
+	{"internal/pool", "internal/snapshotio", "internal/backup", "internal/share"},
 	{"internal/rules"},
 	{"pkg", "api"},
 	{"internal/sys"},
@@ -58,10 +58,10 @@ func layerRules() []importRule {
 			},
 		},
 		{
-			name: "pools, snapshot I/O and backups have no client",
+			name: "pools, snapshot I/O, backups and shares have no client",
 			why:  "they work on disks and connections, and are tested without an API server",
 			of: func(s *source) bool {
-				return !s.test && under(s.pkg, "internal/pool", "internal/snapshotio", "internal/backup")
+				return !s.test && under(s.pkg, "internal/pool", "internal/snapshotio", "internal/backup", "internal/share")
 			},
 			wrong: func(_ *source, to string) bool {
 				return kubernetes(to) && !strings.HasPrefix(to, "k8s.io/apimachinery/")

@@ -1,0 +1,214 @@
+//go:build linux
+
+// Package ganesha runs NFS-Ganesha on the volume of a share.
+//
+//	what happens                 what Server.Run does
+//	---------------------------  -------------------------------------------------------------
+//	Ganesha ends                 starts the next generation. Clients reclaim in its grace period
+//	it stops answering           kills it after hangTimeout
+//	another server has the lock  waits
+//	the volume does not answer   waits, as the clients do
+//	the file system has failed   kills it, and returns ErrDiskFailed
+//	the context ends             kills it. Clients commit for themselves, and an orderly stop
+//	                             would delete the records that they need to reclaim
+//
+// # Concurrency
+//
+// Run calls Server.Changed from its own goroutine, and waits for the processes and goroutines that it starts.
+package ganesha
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/cask-storage/cask/internal/share/gate"
+)
+
+// ErrDiskFailed means that the file system has shut down, and must be mounted again.
+var ErrDiskFailed = errors.New("the file system of the share has failed")
+
+const (
+	program       = "/usr/bin/ganesha.nfsd"
+	graceOver     = "NFS Server Now NOT IN GRACE"
+	retryInterval = time.Second
+	startPoll     = 50 * time.Millisecond
+	checkInterval = time.Second
+	hangTimeout   = time.Minute
+)
+
+// Phase is what the server does.
+type Phase struct {
+	Generation uint32 // 0: it does not answer yet
+	AfterGrace bool
+}
+
+// Server describes the NFS server of one share.
+type Server struct {
+	Volume  string
+	Dir     string // with the layout's directories
+	RunDir  string // writable, and not on the volume
+	Port    int    // on loopback
+	Plain   bool   // there may be clients that are not nodes
+	Clients func() gate.Clients
+	Changed func(Phase)
+	Log     *slog.Logger
+}
+
+// Address is where the server listens.
+func (s *Server) Address() string { return fmt.Sprintf("127.0.0.1:%d", s.Port) }
+
+// Run keeps a server running until ctx ends.
+func (s *Server) Run(ctx context.Context) error {
+	for {
+		began := time.Now()
+		err := s.runOnce(ctx)
+		s.Changed(Phase{})
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // a shutdown is no failure
+		}
+		if err := s.checkDisk(); err != nil {
+			return err
+		}
+		s.Log.Error("the NFS server does not run; starting it", "err", err)
+		select {
+		case <-ctx.Done():
+		case <-time.After(retryInterval - time.Since(began)):
+		}
+	}
+}
+
+// checkDisk asks only the kernel's memory.
+func (s *Server) checkDisk() error {
+	_, err := os.Stat(s.stateDir())
+	if err == nil {
+		err = unix.Access(s.stateDir(), unix.W_OK)
+	}
+	if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
+		return fmt.Errorf("%w: %w", ErrDiskFailed, err)
+	}
+	return nil
+}
+
+func (s *Server) runOnce(ctx context.Context) error {
+	lock, err := s.lockState()
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	s.releaseSpare()
+	generation, err := nextGeneration(lock, time.Now())
+	if err != nil {
+		return fmt.Errorf("count this start: %w", err)
+	}
+	cmd, err := s.command(generation)
+	if err != nil {
+		return err
+	}
+	cmd.ExtraFiles = []*os.File{lock} // the lock lasts as long as the last write of the process
+	output, err := cmd.StdoutPipe()
+	if cmd.Stderr = cmd.Stdout; err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	afterGrace := make(chan struct{})
+	go func() { // ends with the process
+		defer cancel()
+		s.relayLog(ctx, output, sync.OnceFunc(func() { close(afterGrace) }))
+	}()
+	err = s.watch(ctx, generation, afterGrace)
+	s.Changed(Phase{})
+	_ = cmd.Process.Kill() // it may have ended
+	return errors.Join(err, cmd.Wait())
+}
+
+func (s *Server) command(generation uint32) (*exec.Cmd, error) {
+	blkid, err := s.pinFileSystemID()
+	config := filepath.Join(s.RunDir, "ganesha.conf")
+	if err := errors.Join(err, s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation)), 0o600)); err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(program, "-F", "-x", "-f", config, "-L", "STDOUT", "-p", filepath.Join(s.RunDir, "ganesha.pid"))
+	cmd.Env = []string{blkid, "MALLOC_ARENA_MAX=2"}
+	return cmd, nil
+}
+
+func (s *Server) relayLog(ctx context.Context, output io.Reader, graceEnded func()) {
+	for r := bufio.NewReader(output); ; {
+		line, _, err := r.ReadLine()
+		if err != nil {
+			return
+		}
+		text, level := string(line), slog.LevelInfo
+		if strings.Contains(text, graceOver) {
+			graceEnded()
+		}
+		if strings.Contains(text, ":FATAL :") || strings.Contains(text, ":MAJ :") {
+			level = slog.LevelError
+		}
+		s.Log.Log(ctx, level, "ganesha", "message", strings.TrimSpace(text))
+	}
+}
+
+// watch reports the phases of a process, and returns when that must end or has ended.
+func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan struct{}) error {
+	var phase Phase
+	for answered, wait := time.Now(), startPoll; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-afterGrace:
+			afterGrace, phase.AfterGrace = nil, true
+			s.reserveSpare()
+			if phase.Generation != 0 {
+				s.Changed(phase)
+			}
+		case <-time.After(wait):
+		}
+		if err := s.checkDisk(); err != nil {
+			return err
+		}
+		if err := s.ping(ctx); err == nil {
+			if answered, wait = time.Now(), checkInterval; phase.Generation == 0 {
+				phase.Generation = generation
+				s.Changed(phase)
+			}
+		} else if time.Since(answered) > hangTimeout {
+			return fmt.Errorf("no answer for %v: %w", hangTimeout, err)
+		}
+	}
+}
+
+// ping calls the procedure NULL.
+func (s *Server) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", s.Address())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	if err := binary.Write(c, binary.BigEndian, []uint32{1<<31 | 40, 1, 0, 2, 100003, 4, 0, 0, 0, 0, 0}); err != nil {
+		return err
+	}
+	_, err = io.ReadFull(c, make([]byte, 28))
+	return err
+}

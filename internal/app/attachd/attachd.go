@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/share/mounter"
 	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/pkg/attach"
 	"github.com/cask-storage/cask/pkg/attach/agent"
@@ -100,7 +101,7 @@ func (c Child) Run(ctx context.Context) error {
 	}
 	go gotune.FitProcs(context.WithoutCancel(ctx), gotune.CPU) // ends with the process
 	return agent.RunChild(context.WithoutCancel(ctx), agent.ChildOptions{
-		Dir: c.Dir, Open: initiator.Opener(c.Log), Helper: c.Helper, Ready: os.NewFile(agent.ReadyFD, "ready"),
-		Secrets: os.NewFile(agent.SecretsFD, "secrets"), ConnectTimeout: connectTimeout, Log: c.Log,
+		Dir: c.Dir, Open: initiator.Opener(c.Log), Mount: mounter.Mounter{Log: c.Log}.Mount, Helper: c.Helper,
+		Ready: os.NewFile(agent.ReadyFD, "ready"), Secrets: os.NewFile(agent.SecretsFD, "secrets"), ConnectTimeout: connectTimeout, Log: c.Log,
 	})
 }

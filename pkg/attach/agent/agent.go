@@ -247,14 +247,11 @@ func (a *Agent) add(ctx context.Context, r Request) (*attachment, error) {
 	if err := os.MkdirAll(t.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("volume %s: %w", s.Volume, err)
 	}
-	err := a.addKernel(ctx, t, r)
-	if errors.Is(err, ErrNoKernel) && (a.opt.Choose != ChooseKernel || s.Frontend == FrontendISCSI) {
-		t.rec.Path, t.rec.Why, t.rec.Pod = PathUser, err.Error(), a.opt.Identity.Pod
-		err = a.addChild(ctx, t, r.Secrets)
-	} else if errors.Is(err, ErrNoKernel) {
-		err = fmt.Errorf("%w; with the chart value attach.path=auto, the volume would attach in user space", err)
+	add := a.addDevice
+	if s.Frontend == FrontendNFS {
+		add = a.addShare
 	}
-	if err != nil {
+	if err := add(ctx, t, r); err != nil {
 		return nil, errors.Join(err, a.clean(t.dir, t.rec))
 	}
 	a.opt.Log.Info("volume attached", "volume", s.Volume, "path", t.rec.Path, "why", t.rec.Why)
@@ -262,11 +259,31 @@ func (a *Agent) add(ctx context.Context, r Request) (*attachment, error) {
 	return t, nil
 }
 
+func (a *Agent) addDevice(ctx context.Context, t *attachment, r Request) error {
+	err := a.addKernel(ctx, t, r)
+	if !errors.Is(err, ErrNoKernel) {
+		return err
+	}
+	if a.opt.Choose == ChooseKernel && r.Frontend != FrontendISCSI {
+		return fmt.Errorf("%w; with the chart value attach.path=auto, the volume would attach in user space", err)
+	}
+	t.rec.Path, t.rec.Why, t.rec.Pod = PathUser, err.Error(), a.opt.Identity.Pod
+	return a.addChild(ctx, t, r.Secrets)
+}
+
+// addShare records the path that the child is to try first.
+func (a *Agent) addShare(ctx context.Context, t *attachment, r Request) error {
+	if t.rec.Path, t.rec.Pod = PathKernelNFS, a.opt.Identity.Pod; a.opt.Choose == ChooseUser {
+		t.rec.Path = PathUserNFS
+	}
+	return a.addChild(ctx, t, r.Secrets)
+}
+
 func (a *Agent) remember(t *attachment) {
 	a.mu.Lock()
 	a.attached[t.rec.Spec.Volume] = t
 	a.mu.Unlock()
-	if t.rec.Path == PathUser {
+	if t.rec.Path != PathKernel {
 		a.wg.Add(1)
 		go a.watch(t) // ends with the child or with a.ctx; Close waits
 	}
@@ -396,7 +413,7 @@ func (a *Agent) Detach(ctx context.Context, q DetachRequest) error {
 func (a *Agent) remove(ctx context.Context, t *attachment, q DetachRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
-	if !q.Force {
+	if !q.Force && t.rec.Spec.Frontend != FrontendNFS {
 		if err := a.removeHolders(ctx, t); err != nil {
 			return err
 		}
@@ -556,7 +573,7 @@ const drainPoll = 200 * time.Millisecond
 func (a *Agent) Drain(ctx context.Context) error {
 	tick := time.NewTicker(drainPoll)
 	defer tick.Stop()
-	for {
+	for began := time.Now(); ; a.endUnreachableShares(ctx, began) {
 		n := a.drain()
 		if n == 0 {
 			return nil
@@ -574,7 +591,7 @@ func (a *Agent) drain() (left int) {
 	defer a.mu.Unlock()
 	a.draining, left = true, a.adding
 	for _, t := range a.attached {
-		if t.rec.Path == PathUser && t.rec.Pod == a.opt.Identity.Pod {
+		if t.rec.Path != PathKernel && t.rec.Pod == a.opt.Identity.Pod {
 			left++
 		}
 	}

@@ -16,8 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cask-storage/cask/pkg/attach"
-	"github.com/cask-storage/cask/pkg/attach/loop"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/nvme/dhchap"
 )
@@ -38,6 +36,8 @@ type Opener func(ctx context.Context, r Request) (Opened, error)
 type ChildOptions struct {
 	Dir  string // its directory, with the record
 	Open Opener
+	// Mount is for shares; nil refuses them.
+	Mount Mounter
 	// Helper is attach.Options.Helper.
 	Helper []string
 	// Ready is told the outcome of starting, then closed; nil when no
@@ -60,11 +60,19 @@ type started struct {
 type child struct {
 	opt    ChildOptions
 	rec    record
-	opened Opened
 	secret dhchap.Secrets
-	att    *attach.Attachment
+	served served
 	// closing is held while the device is being taken away.
 	closing sync.Mutex
+}
+
+// served is a block device or a share.
+type served interface {
+	ended() <-chan struct{}
+	link() Link
+	detach() error
+	force() error
+	release() error // after the end
 }
 
 // RunChild serves the attachment recorded in o.Dir until it is detached.
@@ -78,11 +86,11 @@ func RunChild(ctx context.Context, o ChildOptions) error {
 	c.opt.Log.Info("attached", "volume", c.rec.Spec.Volume, "device", c.rec.Device, "address", c.rec.Spec.Address)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	served := make(chan error, 1)
-	go func() { served <- serveHTTP(serving, l, c.routes()) }() // ends by stop; waited for below
-	<-c.att.Done()
+	answered := make(chan error, 1)
+	go func() { answered <- serveHTTP(serving, l, c.routes()) }() // ends by stop; waited for below
+	<-c.served.ended()
 	stop()
-	err = errors.Join(<-served, c.opened.Device.Close())
+	err = errors.Join(<-answered, c.served.release())
 	c.opt.Log.Info("detached", "volume", c.rec.Spec.Volume)
 	return err
 }
@@ -126,25 +134,17 @@ func (c *child) start(ctx context.Context) (net.Listener, error) {
 	return l, nil
 }
 
-func (c *child) attach(ctx context.Context) error {
+func (c *child) attach(ctx context.Context) (err error) {
 	connect, cancel := context.WithTimeout(ctx, c.opt.ConnectTimeout)
 	defer cancel()
-	var err error
-	if c.opened, err = c.opt.Open(connect, Request{c.rec.Spec, c.secret}); err != nil {
-		return fmt.Errorf("volume %s at %s: %w", c.rec.Spec.Volume, c.rec.Spec.Address, err)
+	if c.rec.Spec.Frontend == FrontendNFS {
+		err = c.mountShare(connect)
+	} else {
+		err = c.serveDevice(ctx, connect)
 	}
-	c.att, err = attach.Serve(ctx, attach.Options{
-		Device: c.opened.Device, Name: dirName(c.rec.Spec.Volume), ReadOnly: c.rec.Spec.ReadOnly, Shared: c.rec.Spec.Shared,
-		Helper: c.opt.Helper, Log: c.opt.Log,
-		Found: func(b loop.Backing) error {
-			c.rec.Backing = &b
-			return c.rec.write(c.opt.Dir)
-		},
-	})
 	if err != nil {
-		return errors.Join(err, c.opened.Device.Close())
+		return err
 	}
-	c.rec.Device = c.att.DevicePath()
 	return c.rec.write(c.opt.Dir)
 }
 
@@ -175,18 +175,14 @@ func (c *child) routes() http.Handler {
 		}
 		answer(w, struct{}{}, err)
 	})
+	if s, ok := c.served.(*share); ok {
+		m.HandleFunc("GET /v1/mount", s.sendRoot)
+	}
 	return m
 }
 
 func (c *child) info() Info {
-	i := Info{
-		Spec: c.rec.Spec, Device: c.rec.Device, Path: c.rec.Path, Why: c.rec.Why, PID: c.rec.PID, Pod: c.rec.Pod,
-		Link: Link{Connected: true},
-	}
-	if c.opened.Link != nil {
-		i.Link = c.opened.Link()
-	}
-	return i
+	return Info{Spec: c.rec.Spec, Device: c.rec.Device, Path: c.rec.Path, Why: c.rec.Why, PID: c.rec.PID, Pod: c.rec.Pod, Link: c.served.link()}
 }
 
 // watch answers nothing until the device is gone; its end tells of the
@@ -195,28 +191,19 @@ func (c *child) watch(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusOK)
 	_ = http.NewResponseController(w).Flush()
 	select {
-	case <-c.att.Done():
+	case <-c.served.ended():
 	case <-r.Context().Done():
 	}
 }
 
 func (c *child) detach(q DetachRequest) error {
 	if q.Force {
-		return c.force()
+		c.opt.Log.Warn("detaching by force: requests in flight fail", "volume", c.rec.Spec.Volume)
+		return c.served.force()
 	}
 	if !c.closing.TryLock() {
 		return fmt.Errorf("volume %s: %w: it is being detached and waits for its last writes", c.rec.Spec.Volume, ErrBusy)
 	}
 	defer c.closing.Unlock()
-	err := c.att.Close()
-	if errors.Is(err, attach.ErrBusy) || errors.Is(err, attach.ErrInUse) {
-		return fmt.Errorf("%w: %w", ErrBusy, err)
-	}
-	return err
-}
-
-// force fails what is in flight first: it may be what holds the device.
-func (c *child) force() error {
-	c.opt.Log.Warn("detaching by force: requests in flight fail", "volume", c.rec.Spec.Volume)
-	return errors.Join(c.opened.Device.Close(), c.att.Abandon())
+	return c.served.detach()
 }

@@ -4,7 +4,7 @@
 // is told to by others (the CSI node plugin) over a unix socket.
 //
 //	CSI node plugin ─ HTTP+JSON ─► agent ─┬─ child: block.Device ─ FUSE ─ /dev/loop0
-//	                                      ├─ child: …
+//	                                      ├─ child: the mount of a share
 //	                                      └─ kernel NVMe/TCP: no child at all
 //
 // # What survives what
@@ -43,7 +43,8 @@
 // # Protocol
 //
 // POST /v1/attach Request → Info, POST /v1/detach DetachRequest, GET
-// /v1/attachments → []Info, GET /v1/identity → Identity.
+// /v1/attachments → []Info, GET /v1/identity → Identity. The child of a share passes its mount
+// as a descriptor: see Client.TakeMount.
 // A failure is an HTTP status, which is its class
 // (errors.go), and {"error": text}. Requests and answers are bounded by
 // maxBody.

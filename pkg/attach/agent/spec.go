@@ -42,7 +42,7 @@ func (r Request) Validate() error {
 	if err := r.Spec.Validate(); err != nil || r.Secrets == (dhchap.Secrets{}) {
 		return err
 	}
-	if r.Frontend != "" {
+	if r.Frontend == FrontendISCSI {
 		return fmt.Errorf("%w: volume %s: keys of DH-HMAC-CHAP for frontend %s", ErrInvalid, r.Volume, r.Frontend)
 	}
 	if err := r.Secrets.Check(); err != nil {
@@ -51,7 +51,7 @@ func (r Request) Validate() error {
 	return nil
 }
 
-// FrontendISCSI is the one other Spec.Frontend.
+// FrontendISCSI is the Spec.Frontend of an iSCSI target.
 const FrontendISCSI = "iscsi"
 
 // IQN is the iSCSI name of who has an NQN: the same with the prefix of iSCSI.
@@ -77,7 +77,7 @@ func (s Spec) Validate() error {
 			return fmt.Errorf("%w: volume %s: %s of %d bytes: 1 to %d are wanted", ErrInvalid, s.Volume, what, len(nqn), maxNQN)
 		}
 	}
-	if s.Frontend != "" && s.Frontend != FrontendISCSI {
+	if s.Frontend != "" && s.Frontend != FrontendISCSI && s.Frontend != FrontendNFS {
 		return fmt.Errorf("%w: volume %s: frontend %q", ErrInvalid, s.Volume, s.Frontend)
 	}
 	if s.NSID == 0 || s.NSID == 0xffffffff {

@@ -41,8 +41,8 @@ func CheckOne(c *csi.VolumeCapability) error {
 		return fmt.Errorf("%w: none is given", ErrUnsupported)
 	}
 	mode := c.GetAccessMode().GetMode()
-	if !slices.Contains(single, mode) && !Shared(c) {
-		return fmt.Errorf("%w: access mode %v: a Cask volume can be used by one node at a time; use ReadWriteOnce or ReadWriteOncePod in the PVC", ErrUnsupported, mode)
+	if !slices.Contains(single, mode) && !Shared(c) && !MultiWriter(c) {
+		return fmt.Errorf("%w: access mode %v: use ReadWriteOnce, ReadWriteOncePod or ReadWriteMany in the PVC", ErrUnsupported, mode)
 	}
 	if c.GetBlock() == nil && c.GetMount() == nil {
 		return fmt.Errorf("%w: neither block nor mount access is requested", ErrUnsupported)
@@ -58,4 +58,9 @@ func ReadOnly(c *csi.VolumeCapability) bool {
 // Shared says that c is ReadOnlyMany, which only a volume that shows a snapshot can be.
 func Shared(c *csi.VolumeCapability) bool {
 	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
+}
+
+// MultiWriter says that c is ReadWriteMany.
+func MultiWriter(c *csi.VolumeCapability) bool {
+	return c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER
 }

@@ -66,7 +66,7 @@ func (s *Server) ControllerExpandVolume(ctx context.Context, q *csi.ControllerEx
 }
 
 func grown(v *v1alpha1.Volume) *csi.ControllerExpandVolumeResponse {
-	return &csi.ControllerExpandVolumeResponse{CapacityBytes: v.CurrentSize(), NodeExpansionRequired: true}
+	return &csi.ControllerExpandVolumeResponse{CapacityBytes: v.CurrentSize(), NodeExpansionRequired: !v.Spec.Share}
 }
 
 // ask has the Volume ask for a size.

@@ -17,7 +17,7 @@ import (
 	"github.com/cask-storage/cask/csi/publishcontext"
 )
 
-// ControllerPublishVolume gives the volume to one node.
+// ControllerPublishVolume gives the volume to a node.
 func (s *Server) ControllerPublishVolume(ctx context.Context, q *csi.ControllerPublishVolumeRequest) (*csi.ControllerPublishVolumeResponse, error) {
 	if q.GetVolumeId() == "" || q.GetNodeId() == "" {
 		return nil, invalid("a volume ID and a node ID are required")
@@ -26,7 +26,8 @@ func (s *Server) ControllerPublishVolume(ctx context.Context, q *csi.ControllerP
 		return nil, invalid("volume %s: %v", q.GetVolumeId(), err)
 	}
 	v := &v1alpha1.Volume{}
-	if err := s.get(ctx, q.GetVolumeId(), v); err != nil {
+	isDisk, err := s.getByHandle(ctx, q.GetVolumeId(), v)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.nodeExists(ctx, q.GetNodeId()); err != nil {
@@ -35,7 +36,7 @@ func (s *Server) ControllerPublishVolume(ctx context.Context, q *csi.ControllerP
 	if err := forPods(v); err != nil {
 		return nil, err
 	}
-	if err := allows(v.Spec, q.GetVolumeCapability()); err != nil {
+	if err := allows(v.Spec, q.GetVolumeCapability()); err != nil && !isDisk {
 		return nil, invalid("volume %s: %v", v.Name, err)
 	}
 	if v.Spec.ReadOnly {
@@ -46,10 +47,22 @@ func (s *Server) ControllerPublishVolume(ctx context.Context, q *csi.ControllerP
 		return s.published(ctx, v, own)
 	}
 	want := v1alpha1.VolumeAttachment{Node: q.GetNodeId(), ReadOnly: q.GetReadonly() || capability.ReadOnly(q.GetVolumeCapability())}
+	if !isDisk && (v.Spec.Share || capability.MultiWriter(q.GetVolumeCapability())) {
+		return s.publishHost(ctx, v, want)
+	}
 	if err := s.attach(ctx, v, want); err != nil {
 		return nil, err
 	}
 	return s.published(ctx, v, *v.Spec.Attachment)
+}
+
+// getByHandle reads the Volume of a CSI volume ID. Only a share has a v1alpha1.DiskHandle.
+func (s *Server) getByHandle(ctx context.Context, handle string, v *v1alpha1.Volume) (isDisk bool, err error) {
+	name, isDisk := v1alpha1.ParseHandle(handle)
+	if err = s.get(ctx, name, v); err == nil && isDisk && !v.Spec.Share {
+		err = status.Errorf(codes.NotFound, "volume %s is no share", name)
+	}
+	return isDisk, err
 }
 
 // forPods refuses what initiators outside of the cluster may have open: a file
@@ -81,6 +94,10 @@ func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.V
 	}
 	if have := v.Spec.Attachment; have != nil {
 		return attached(v.Name, *have, want)
+	}
+	if len(v.Spec.Writers) > 0 {
+		return status.Errorf(codes.FailedPrecondition, "volume %s is attached to node %s as ReadWriteMany; delete the pods that use it so, before it can be attached to node %s alone",
+			v.Name, v.Spec.Writers[0].Node, want.Node)
 	}
 	if err := attachable(v, want.Node); err != nil {
 		return err
@@ -132,7 +149,7 @@ func attached(volume string, have, want v1alpha1.VolumeAttachment) error {
 // attachment: after a detachment by force the node before may still write until then.
 func free(v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) bool {
 	t := v.Status.Target
-	return t.Address != "" && (t.Attachment == "" || t.Attachment == own.ID)
+	return t.Address != "" && (t.Attachment == "" || t.Attachment == own.ID) && v.Spec.Writers.AdmitsAll(t.Writers)
 }
 
 // published waits for the target and describes the way to it.
@@ -140,28 +157,48 @@ func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1
 	if err := s.awaitAwake(ctx, v); err != nil {
 		return nil, err
 	}
-	err := s.until(ctx, s.opt.PublishTimeout, func(ctx context.Context) (bool, error) {
-		if free(v, own) {
-			return true, nil
-		}
-		err := s.get(ctx, v.Name, v)
-		return free(v, own), err
-	})
-	if errors.Is(err, errNotYet) && v.Status.Target.Address != "" {
-		return nil, status.Errorf(codes.Unavailable, "the target of volume %s has not disconnected the previous node yet; see the pod %s-ctrl in %s", v.Name, v.Name, s.opt.Namespace)
-	}
+	err := s.await(ctx, v, func() bool { return free(v, own) })
 	if errors.Is(err, errNotYet) {
-		return nil, status.Errorf(codes.Unavailable, "volume %s has no target address yet; see kubectl get volume %s -o yaml and the pod %s-ctrl in %s", v.Name, v.Name, v.Name, s.opt.Namespace)
+		return nil, s.notFree(v)
 	}
 	if err != nil {
 		return nil, err
 	}
-	way := publishcontext.Context{
+	return s.answerPublish(ctx, v, own.Node, describeWay(v, own))
+}
+
+// await keeps v current until done, for as long as a publish may take.
+func (s *Server) await(ctx context.Context, v *v1alpha1.Volume, done func() bool) error {
+	return s.until(ctx, s.opt.PublishTimeout, func(ctx context.Context) (bool, error) {
+		if done() {
+			return true, nil
+		}
+		var now v1alpha1.Volume
+		if err := s.get(ctx, v.Name, &now); err != nil {
+			return false, err
+		}
+		*v = now
+		return done(), nil
+	})
+}
+
+func (s *Server) notFree(v *v1alpha1.Volume) error {
+	if v.Status.Target.Address != "" {
+		return status.Errorf(codes.Unavailable, "the target of volume %s has not disconnected the previous node yet; see the pod %s-ctrl in %s", v.Name, v.Name, s.opt.Namespace)
+	}
+	return status.Errorf(codes.Unavailable, "volume %s has no target address yet; see kubectl get volume %s -o yaml and the pod %s-ctrl in %s", v.Name, v.Name, v.Name, s.opt.Namespace)
+}
+
+func describeWay(v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) publishcontext.Context {
+	return publishcontext.Context{
 		Address: v.Status.Target.Address, NQN: publishcontext.VolumeNQN(v.Name), NSID: publishcontext.NSID,
 		Attachment: own.ID, ReadOnly: own.ReadOnly, UID: string(v.UID), Frontend: spokenTo(v), Authentication: proven(v),
 		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v) || v.Imported(),
 	}
-	if err := s.addKeys(ctx, v, own.Node, &way); err != nil {
+}
+
+func (s *Server) answerPublish(ctx context.Context, v *v1alpha1.Volume, node string, way publishcontext.Context) (*csi.ControllerPublishVolumeResponse, error) {
+	if err := s.addKeys(ctx, v, node, &way); err != nil {
 		return nil, err
 	}
 	return &csi.ControllerPublishVolumeResponse{PublishContext: way.Map()}, nil
@@ -196,7 +233,7 @@ func (s *Server) ControllerUnpublishVolume(ctx context.Context, q *csi.Controlle
 	}
 	ok := &csi.ControllerUnpublishVolumeResponse{}
 	v := &v1alpha1.Volume{}
-	err := s.get(ctx, q.GetVolumeId(), v)
+	isDisk, err := s.getByHandle(ctx, q.GetVolumeId(), v)
 	if status.Code(err) == codes.NotFound {
 		return ok, nil
 	}
@@ -205,6 +242,9 @@ func (s *Server) ControllerUnpublishVolume(ctx context.Context, q *csi.Controlle
 	}
 	if v.Spec.ReadOnly {
 		return ok, s.removeReader(ctx, v, q.GetNodeId())
+	}
+	if !isDisk && (v.Spec.Share || len(v.Spec.Writers) > 0) {
+		return ok, s.removeHost(ctx, v, q.GetNodeId())
 	}
 	have := v.Spec.Attachment
 	_, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]

@@ -18,9 +18,15 @@ import (
 
 // allows says why a volume cannot be used with these access modes.
 func allows(spec v1alpha1.VolumeSpec, all ...*csi.VolumeCapability) error {
+	multiWriter := slices.ContainsFunc(all, capability.MultiWriter)
 	for _, c := range all {
-		if capability.Shared(c) != spec.ReadOnly {
-			return errors.New("a claim can be ReadOnlyMany only with a dataSource, and without another access mode; other volumes are used by one node at a time: use ReadWriteOnce")
+		switch isBlock := c.GetBlock() != nil; {
+		case spec.Share && isBlock:
+			return errors.New("it is a shared file system, and no raw block device: use volumeMode Filesystem")
+		case !spec.Share && multiWriter && (!isBlock || spec.ReadOnly):
+			return errors.New("it was not created as a ReadWriteMany file system: clone its claim into one that is")
+		case !spec.Share && !multiWriter && capability.Shared(c) != spec.ReadOnly:
+			return errors.New("a claim can be ReadOnlyMany only with a dataSource, and without another access mode: use ReadWriteOnce or ReadWriteMany")
 		}
 	}
 	return nil

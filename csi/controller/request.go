@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -78,8 +79,12 @@ func parseCreate(q *csi.CreateVolumeRequest) (wanted, error) {
 	}
 	w.spec = spec
 	w.spec.ReadOnly = q.GetVolumeContentSource() != nil && capability.Shared(q.GetVolumeCapabilities()[0])
-	if w.spec.ReadOnly && w.spec.Locality == v1alpha1.LocalityStrict {
-		w.spec.Locality = v1alpha1.LocalityNone // it is for several nodes
+	if err := w.forSeveralWriters(q.GetVolumeCapabilities()); err != nil {
+		return w, err
+	}
+	severalNodes := w.spec.ReadOnly || slices.ContainsFunc(q.GetVolumeCapabilities(), capability.MultiWriter)
+	if severalNodes && w.spec.Locality == v1alpha1.LocalityStrict {
+		w.spec.Locality = v1alpha1.LocalityNone
 	}
 	if err := allows(w.spec, q.GetVolumeCapabilities()...); err != nil {
 		return w, invalid("volume %s: %v", w.csiName, err)
@@ -91,6 +96,9 @@ func parseCreate(q *csi.CreateVolumeRequest) (wanted, error) {
 	w.fileSystem = capability.FileSystemOf(q.GetVolumeCapabilities()...)
 	if named != "" && w.fileSystem != "" && named != w.fileSystem {
 		return w, invalid("volume %s: the StorageClass's fsType is %q, but file system %q is requested; name it in csi.storage.k8s.io/fstype only", w.csiName, named, w.fileSystem)
+	}
+	if w.spec.Share {
+		w.fileSystem = capability.XFS
 	}
 	if err := w.capacity(q.GetCapacityRange()); err != nil {
 		return w, err
@@ -171,7 +179,7 @@ func (w wanted) differs(v *v1alpha1.Volume) string {
 	if a, b := sourceOf(v.Spec), sourceOf(w.spec); a != b {
 		return fmt.Sprintf("its content comes from snapshot %q, requested is %q", a, b)
 	}
-	if v.Spec.ReadOnly != w.spec.ReadOnly {
+	if v.Spec.ReadOnly != w.spec.ReadOnly || v.Spec.Share != w.spec.Share {
 		return "it has another access mode"
 	}
 	want := settings.Of(w.spec)

@@ -203,7 +203,7 @@ func (s *Server) DeleteVolume(ctx context.Context, q *csi.DeleteVolumeRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if all := v.Attachments(); len(all) > 0 {
+	if all := v.Users(); len(all) > 0 {
 		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is attached to node %s; delete the pods that use it first", name, all[0].Node)
 	}
 	if v.DeletionTimestamp.IsZero() {

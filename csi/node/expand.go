@@ -38,6 +38,9 @@ func (s *Server) NodeExpandVolume(ctx context.Context, q *csi.NodeExpandVolumeRe
 	if !mounted {
 		return nil, status.Errorf(codes.NotFound, "volume %s is not at %s", q.GetVolumeId(), q.GetVolumePath())
 	}
+	if m.IsShare() { // the node of its pod grows it
+		return &csi.NodeExpandVolumeResponse{}, nil
+	}
 	size, err := s.grown(ctx, q, info.Device)
 	if err != nil {
 		return nil, err

@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/csi/internal/mount"
+	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
 // WhileFrozen calls do while the file system of a volume is frozen. It does not call it for a
 // raw block volume, or for one that is not here. A mark on disk covers the time in which the
 // file system may be frozen. It has the device's number, because a mount outlives its attachment.
 func (s *Server) WhileFrozen(ctx context.Context, volume string, do func()) error {
+	volume = s.handleOnDisk(ctx, volume)
 	unlock, err := s.busy.Lock(ctx, volume)
 	if err != nil {
 		return err
@@ -44,7 +46,7 @@ func (s *Server) WhileFrozen(ctx context.Context, volume string, do func()) erro
 
 func (s *Server) withFileSystem(ctx context.Context, volume string, do func(mount.FileSystem) error) error {
 	info, attached, err := s.opt.Attacher.Get(ctx, volume)
-	if err != nil || !attached {
+	if err != nil || !attached || info.Spec.Frontend == agent.FrontendNFS {
 		return err
 	}
 	device, err := mount.DeviceOf(info.Device)

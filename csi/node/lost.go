@@ -25,6 +25,7 @@ func (s *Server) Start(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.trims(ctx) })       // ends with ctx
 	wg.Go(func() { s.thawAllLeft(ctx) }) // ends with ctx
+	wg.Go(func() { s.tendShares(ctx) })  // ends with ctx
 	s.giveUpAllLost(ctx)
 	wg.Wait()
 	return nil
@@ -138,9 +139,13 @@ func (s *Server) renew(ctx context.Context, q *csi.NodePublishVolumeRequest) err
 	if mine && (mounted || q.GetVolumeCapability().GetBlock() != nil) {
 		return nil
 	}
-	_, err = s.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
+	_, err = s.NodeStageVolume(ctx, stageRequestOf(q))
+	return err
+}
+
+func stageRequestOf(q *csi.NodePublishVolumeRequest) *csi.NodeStageVolumeRequest {
+	return &csi.NodeStageVolumeRequest{
 		VolumeId: q.GetVolumeId(), PublishContext: q.GetPublishContext(), StagingTargetPath: q.GetStagingTargetPath(),
 		VolumeCapability: q.GetVolumeCapability(), Secrets: q.GetSecrets(), VolumeContext: q.GetVolumeContext(),
-	})
-	return err
+	}
 }

@@ -6,6 +6,9 @@
 //	Stage    attach → /dev/…, format if never used, check, mount at the staging path
 //	Publish  bind mount of the staging path, or of the device node
 //
+// For the client of a share the agent has a mount in place of a device (share.go). The share's own
+// pod gets an ordinary file system (disk.go).
+//
 // # State
 //
 // Server keeps none, but for the names of volumes that are frozen or have nodiscard: what is attached the agent knows, what is mounted the
@@ -24,6 +27,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +36,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/capability"
 	"github.com/cask-storage/cask/csi/identity"
 	"github.com/cask-storage/cask/csi/internal/mount"
@@ -58,6 +63,8 @@ type Options struct {
 	// it must be. When empty, volumes are mounted wherever they are asked for.
 	KubeletDir string
 	Attacher   Attacher
+	// TakeMount is that of the agent's client; nil refuses shares.
+	TakeMount func(ctx context.Context, volume string) (*os.File, error)
 	// Attached is told of each new attachment; it may be nil.
 	Attached func(Attachment)
 	// Owner tells the NQN of the one host that may use a volume now, empty when
@@ -188,11 +195,15 @@ func (s *Server) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeRequ
 			return nil, err
 		}
 	}
+	ok := &csi.NodeStageVolumeResponse{}
+	if way.Frontend == publishcontext.FrontendNFS {
+		_, err := s.stageShare(ctx, q, way)
+		return ok, err
+	}
 	staged, err := s.staged(ctx, spec, q.GetStagingTargetPath())
 	if err != nil {
 		return nil, err
 	}
-	ok := &csi.NodeStageVolumeResponse{}
 	if staged {
 		return ok, nil
 	}
@@ -204,8 +215,8 @@ func (s *Server) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeRequ
 	if err != nil {
 		return nil, err
 	}
-	if fresh && s.opt.Attached != nil {
-		s.opt.Attached(Attachment{Volume: spec.Volume, UID: way.UID, Message: describe(s.opt.Node, info)})
+	if fresh {
+		s.announce(info, way)
 	}
 	if q.GetVolumeCapability().GetBlock() != nil {
 		return ok, nil
@@ -219,11 +230,17 @@ func (s *Server) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeRequ
 	return ok, nil
 }
 
+func (s *Server) announce(info agent.Info, way publishcontext.Context) {
+	if volume, _ := v1alpha1.ParseHandle(info.Spec.Volume); s.opt.Attached != nil {
+		s.opt.Attached(Attachment{Volume: volume, UID: way.UID, Message: describe(s.opt.Node, info)})
+	}
+}
+
 // spec is what the controller said about the way to the volume.
 func (s *Server) spec(volume string, c publishcontext.Context) agent.Spec {
 	return agent.Spec{
 		Volume: volume, Address: c.Address, NQN: c.NQN, NSID: c.NSID, ReadOnly: c.ReadOnly, Frontend: c.Frontend,
-		HostNQN: publishcontext.HostNQN(s.opt.Node, c.Attachment),
+		HostNQN: publishcontext.HostNQN(s.opt.Node, c.Attachment), Shared: c.Shared, TLS: c.TLS,
 	}
 }
 
@@ -279,15 +296,18 @@ func (s *Server) mount(q *csi.NodeStageVolumeRequest, way publishcontext.Context
 	if err := s.untrimmed.note(q.GetVolumeId(), slices.Contains(options, "nodiscard")); err != nil {
 		s.opt.Log.Warn("the volume is trimmed although its mount options have nodiscard", "volume", q.GetVolumeId(), "err", err)
 	}
-	err := s.mounts.FormatAndMount(mount.Request{
+	r := mount.Request{
 		Source: info.Device, Target: q.GetStagingTargetPath(), FSType: capability.FileSystem(q.GetVolumeCapability()),
 		Options: q.GetVolumeCapability().GetMount().GetMountFlags(), ReadOnly: info.Spec.ReadOnly, CheckMemory: s.opt.CheckMemory,
 		Volume: strings.TrimSpace(q.GetVolumeId() + " " + way.UID), Unused: way.Unused, Copy: way.Copy, SkipJournal: capability.Shared(q.GetVolumeCapability()),
 		Adapted: func(fsType string, dropped []string) {
 			s.opt.Log.Warn("the volume keeps the file system of its source, not that of its StorageClass", "volume", q.GetVolumeId(), "fsType", fsType, "droppedOptions", dropped)
 		},
-	})
-	return mountError(q.GetVolumeId(), err)
+	}
+	if isDisk(q.GetVolumeId()) {
+		r = forDisk(r)
+	}
+	return mountError(q.GetVolumeId(), s.mounts.FormatAndMount(r))
 }
 
 // mountError says what to do next about a volume that could not be mounted.

@@ -27,6 +27,9 @@ func (s *Server) NodePublishVolume(ctx context.Context, q *csi.NodePublishVolume
 	if err := s.prepared(q.GetVolumeId(), q.GetTargetPath()); err != nil {
 		return nil, err
 	}
+	if isShare(q.GetPublishContext()) {
+		return &csi.NodePublishVolumeResponse{}, s.publishShare(ctx, q)
+	}
 	if err := s.renew(ctx, q); err != nil {
 		return nil, err
 	}
@@ -62,7 +65,11 @@ func (s *Server) publishMount(ctx context.Context, q *csi.NodePublishVolumeReque
 	if err := s.single(ctx, q); err != nil {
 		return err
 	}
-	return s.bind(q.GetVolumeId(), mount.Request{Source: q.GetStagingTargetPath(), Target: q.GetTargetPath(), ReadOnly: readOnly})
+	dir, err := publishedDir(q.GetVolumeId(), q.GetStagingTargetPath())
+	if err != nil {
+		return status.Errorf(codes.Internal, "volume %s: %v", q.GetVolumeId(), err)
+	}
+	return s.bind(q.GetVolumeId(), mount.Request{Source: dir, Target: q.GetTargetPath(), ReadOnly: readOnly})
 }
 
 // single refuses a second place for a volume that may have one only.
@@ -150,16 +157,19 @@ func (s *Server) NodeUnpublishVolume(ctx context.Context, q *csi.NodeUnpublishVo
 }
 
 // NodeGetVolumeStats tells how full a volume is.
-func (s *Server) NodeGetVolumeStats(_ context.Context, q *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
+func (s *Server) NodeGetVolumeStats(ctx context.Context, q *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
 	if q.GetVolumeId() == "" || q.GetVolumePath() == "" {
 		return nil, invalid("a volume ID and a volume path are required")
 	}
-	_, mounted, err := s.mounts.At(q.GetVolumePath())
+	m, mounted, err := s.mounts.At(q.GetVolumePath())
 	if err == nil && !mounted {
 		return nil, status.Errorf(codes.NotFound, "volume %s is not at %s", q.GetVolumeId(), q.GetVolumePath())
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "volume %s: %v", q.GetVolumeId(), err)
+	}
+	if err := s.checkShareAnswers(ctx, q.GetVolumeId(), m); err != nil {
+		return nil, err
 	}
 	u, err := mount.UsageOf(q.GetVolumePath())
 	if errors.Is(err, os.ErrNotExist) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/csi/internal/mount"
+	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
 // writebackWait is how long a volume that does not answer can delay the end of a pod.
@@ -19,7 +20,7 @@ func (s *Server) writeBack(ctx context.Context, volume string) error {
 	ctx, cancel := context.WithTimeout(ctx, writebackWait)
 	defer cancel()
 	info, attached, err := s.opt.Attacher.Get(ctx, volume)
-	if err != nil || !attached || !info.Link.Connected {
+	if err != nil || !attached || !info.Link.Connected || info.Spec.Frontend == agent.FrontendNFS { // a share's files are written at close
 		return err
 	}
 	device, err := mount.DeviceOf(info.Device)

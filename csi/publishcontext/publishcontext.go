@@ -3,6 +3,7 @@
 package publishcontext
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -28,7 +29,14 @@ type Context struct {
 	Copy bool
 	// Keys are what it proves that with, sealed for this attachment; see nodekeys.
 	Keys string
+	// Shared says that other nodes write to the same block device.
+	Shared bool
+	// TLS says that the connection to a share is encrypted.
+	TLS bool
 }
+
+// FrontendNFS is the Frontend for the client of a share.
+const FrontendNFS = "nfs"
 
 const (
 	keyAddress    = "address"
@@ -42,6 +50,9 @@ const (
 	keyUnused     = "unused"
 	keyCopy       = "copy"
 	keyKeys       = "keys"
+	keyTLS        = "tls"
+	// keySharedAddress replaces keyAddress, so that a node of a release without Shared refuses the attachment.
+	keySharedAddress = "sharedAddress"
 )
 
 // NSID is the one namespace of a volume's subsystem.
@@ -57,22 +68,29 @@ func HostNQN(node, attachment string) string { return nqnPrefix + "host:" + node
 
 // Map is c as CSI carries it.
 func (c Context) Map() map[string]string {
-	return map[string]string{
+	m := map[string]string{
 		keyAddress: c.Address, keyNQN: c.NQN, keyNSID: strconv.FormatUint(uint64(c.NSID), 10),
 		keyAttachment: c.Attachment, keyReadOnly: strconv.FormatBool(c.ReadOnly), keyUID: c.UID, keyFrontend: c.Frontend,
 		keyAuth: c.Authentication, keyUnused: strconv.FormatBool(c.Unused), keyCopy: strconv.FormatBool(c.Copy), keyKeys: c.Keys,
 	}
+	if c.Shared {
+		m[keySharedAddress], m[keyAddress] = c.Address, ""
+	}
+	if c.TLS {
+		m[keyTLS] = "true"
+	}
+	return m
 }
 
 // Parse is the inverse of Map.
 func Parse(m map[string]string) (Context, error) {
 	c := Context{
-		Address: m[keyAddress], NQN: m[keyNQN], Attachment: m[keyAttachment], UID: m[keyUID], Frontend: m[keyFrontend], Authentication: m[keyAuth],
+		Address: cmp.Or(m[keyAddress], m[keySharedAddress]), NQN: m[keyNQN], Attachment: m[keyAttachment], UID: m[keyUID], Frontend: m[keyFrontend], Authentication: m[keyAuth],
 		Keys: m[keyKeys], Unused: m[keyUnused] == "true", // in doubt it was used
-		Copy: m[keyCopy] == "true",
+		Copy: m[keyCopy] == "true", Shared: m[keySharedAddress] != "", TLS: m[keyTLS] == "true",
 	}
 	for _, k := range []string{keyAddress, keyNQN, keyNSID, keyAttachment} {
-		if m[k] == "" {
+		if m[k] == "" && (k != keyAddress || !c.Shared) {
 			return Context{}, fmt.Errorf("%w: %q is missing; was the volume attached by this driver's controller?", ErrInvalid, k)
 		}
 	}

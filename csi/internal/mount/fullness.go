@@ -19,7 +19,7 @@ import (
 // written to, in the order of the mount table.
 func ListWritable() (map[Device][]string, error) {
 	infos, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
-		return i.Root != "/" || slices.Contains(strings.Split(i.Options+","+i.VFSOptions, ","), "ro"), false
+		return !isWhole(i) || slices.Contains(strings.Split(i.Options+","+i.VFSOptions, ","), "ro"), false
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the mount table: %w", err)

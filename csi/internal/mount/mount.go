@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/mount-utils"
 	"k8s.io/utils/exec"
+
+	"github.com/cask-storage/cask/internal/share/layout"
 )
 
 // ErrBusy means: what is to be unmounted is still in use.
@@ -54,7 +56,7 @@ func At(path string) (Mount, bool, error) {
 }
 
 // Published tells where the file system of the device at path, or its node,
-// is mounted as a whole. Parts of a file system (a pod's subPath) do not count.
+// is mounted as a whole, or as the files of a share. Other parts of a file system (a pod's subPath) do not count.
 func Published(path string) ([]string, error) {
 	d, err := DeviceOf(path)
 	if err != nil {
@@ -62,14 +64,14 @@ func Published(path string) ([]string, error) {
 	}
 	node := "/" + filepath.Base(path) // its root in a mount of /dev's file system
 	infos, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
-		return i.Root != "/" && i.Root != node, false
+		return !isWhole(i) && i.Root != node, false
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the mount table: %w", err)
 	}
 	var at []string
 	for _, i := range infos {
-		if i.Root == "/" && (Device{uint32(i.Major), uint32(i.Minor)}) == d {
+		if isWhole(i) && (Device{uint32(i.Major), uint32(i.Minor)}) == d {
 			at = append(at, i.Mountpoint)
 		}
 		if i.Root == node {
@@ -80,6 +82,9 @@ func Published(path string) ([]string, error) {
 	}
 	return at, nil
 }
+
+// isWhole reports whether a mount shows all that a pod can get of its file system.
+func isWhole(i *mountinfo.Info) bool { return i.Root == "/" || layout.IsPublished(i.Root) }
 
 // Same says that two paths are one place in the mount table.
 func Same(a, b string) bool {
@@ -152,7 +157,7 @@ func Grow(r Request) error {
 }
 
 // Bind makes r.Source, a directory or a device node, appear at r.Target, which
-// is made as the same kind.
+// is made as the same kind. Of r.Options it applies ro, noexec, nosuid and nodev.
 func Bind(r Request) error {
 	if err := makeTarget(r); err != nil {
 		return err
@@ -160,11 +165,12 @@ func Bind(r Request) error {
 	if err := unix.Mount(r.Source, r.Target, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("bind %s at %s: %w", r.Source, r.Target, err)
 	}
-	if !r.ReadOnly {
+	flags := restrictions(r)
+	if flags == 0 {
 		return nil
 	}
-	if err := unix.Mount("", r.Target, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
-		return errors.Join(fmt.Errorf("make %s read-only: %w", r.Target, err), unix.Unmount(r.Target, 0))
+	if err := unix.Mount("", r.Target, "", unix.MS_BIND|unix.MS_REMOUNT|flags, ""); err != nil {
+		return errors.Join(fmt.Errorf("restrict the mount at %s: %w", r.Target, err), unix.Unmount(r.Target, 0))
 	}
 	return nil
 }

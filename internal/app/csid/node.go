@@ -58,7 +58,7 @@ func (n Node) Run(ctx context.Context) error {
 		return err
 	}
 	attacher := agent.NewClient(n.AttachSocket)
-	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: attacher, Log: n.Log,
+	o := node.Options{Node: n.Node, MaxVolumes: n.MaxVolumes, KubeletDir: n.KubeletDir, Attacher: attacher, TakeMount: attacher.TakeMount, Log: n.Log,
 		TrimEvery: n.TrimInterval, Untrimmed: filepath.Join(n.KubeletDir, "plugins", n.Name, "untrimmed"),
 		Frozen: filepath.Join(n.KubeletDir, "plugins", n.Name, "frozen")}
 	if n.MemoryLimit > 0 {
@@ -69,8 +69,8 @@ func (n Node) Run(ctx context.Context) error {
 	if err != nil {
 		n.Log.Warn("no API server: unmounting a volume that was given to another node will hang, keys come only through StorageClasses, and no events are written", "err", err)
 	} else {
-		o.Owner = ownership.Reader{Client: api}.Owner
-		o.Detached = ownership.Reader{Client: api}.Detached
+		owners := ownership.Reader{Client: api, Node: n.Node}
+		o.Owner, o.Detached = owners.Owner, owners.Detached
 		o.OpenKeys = nodekeys.Store{Client: api, Namespace: n.Namespace}.Open
 		parts = append(parts, n.recorder(api, &o)...)
 	}

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/node"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 	"github.com/cask-storage/cask/pkg/attach/agent"
@@ -113,7 +114,8 @@ func (r *Reporter) gather(ctx context.Context) (attachments.Report, error) {
 		return attachments.Report{}, err
 	}
 	for _, i := range all {
-		report.Attachments = append(report.Attachments, attachments.Attachment{Volume: i.Spec.Volume, HostNQN: i.Spec.HostNQN, Path: i.Path, Why: i.Why, Pod: i.Pod})
+		volume, _ := v1alpha1.ParseHandle(i.Spec.Volume)
+		report.Attachments = append(report.Attachments, attachments.Attachment{Volume: volume, HostNQN: i.Spec.HostNQN, Path: i.Path, Why: i.Why, Pod: i.Pod})
 	}
 	r.addFullness(ctx, report, all)
 	return report, nil

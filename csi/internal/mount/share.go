@@ -1,0 +1,69 @@
+//go:build linux
+
+package mount
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+)
+
+// String is major:minor.
+func (d Device) String() string { return fmt.Sprintf("%d:%d", d.Major, d.Minor) }
+
+// IsShare reports whether the file system is that of a share's client.
+func (m Mount) IsShare() bool {
+	return m.FSType == "fuse.cask-share" || strings.HasPrefix(m.FSType, "nfs")
+}
+
+// Attach puts a detached mount at path.
+func Attach(root *os.File, path string) error {
+	if err := makeDir(path); err != nil {
+		return err
+	}
+	if err := unix.MoveMount(int(root.Fd()), "", unix.AT_FDCWD, path, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return fmt.Errorf("mount at %s: %w", path, err)
+	}
+	return nil
+}
+
+// restrictions returns the flags of a bind mount for mount options.
+func restrictions(r Request) (flags uintptr) {
+	options := splitOptions(r.Options)
+	for option, flag := range map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC, "nosuid": unix.MS_NOSUID, "nodev": unix.MS_NODEV} {
+		if slices.Contains(options, option) || option == "ro" && r.ReadOnly {
+			flags |= flag
+		}
+	}
+	return flags
+}
+
+// ListNFS returns one path for each mount of the kernel's NFS client whose source has this prefix.
+func ListNFS(sourcePrefix string) (map[Device]string, error) {
+	infos, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
+		return !strings.HasPrefix(i.FSType, "nfs") || !strings.HasPrefix(i.Source, sourcePrefix), false
+	})
+	paths := map[Device]string{}
+	for _, i := range slices.Backward(infos) {
+		paths[Device{uint32(i.Major), uint32(i.Minor)}] = i.Mountpoint
+	}
+	return paths, err
+}
+
+// FailWaitingCalls fails the calls that wait for the server of an NFS mount now. The mount stays:
+// without it, a container that restarts would write to the node's own disk.
+func FailWaitingCalls(path string, d Device) {
+	hold, err := unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return // it is gone
+	}
+	defer unix.Close(hold)
+	var st unix.Statx_t
+	if unix.Statx(hold, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &st) == nil && (Device{st.Dev_major, st.Dev_minor}) == d {
+		_ = unix.Unmount(fmt.Sprintf("/proc/self/fd/%d", hold), unix.MNT_FORCE) // EBUSY, because of hold
+	}
+}

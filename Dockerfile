@@ -2,8 +2,8 @@
 #
 #   docker build --target operator -t cask-operator .
 #
-# targets: operator csi target replica ioc mover. The programs are compiled in the
-# stage "compiled"; with --build-arg PROGRAMS=prebuilt those of `make build` in
+# targets: operator csi target replica ioc mover nfs smb. The programs are compiled in
+# the stage "compiled"; with --build-arg PROGRAMS=prebuilt those of `make build` in
 # bin/ are taken instead, as hack/images.sh does.
 ARG PROGRAMS=compiled
 # Debian's tools are installed by apt. A release has them unpacked in tools/.
@@ -78,3 +78,36 @@ FROM unpacked AS unpacked-ioc
 FROM ${TOOLS}-ioc AS ioc
 COPY --from=programs /bin-out/cask-ioc /cask-ioc
 ENTRYPOINT ["/cask-ioc"]
+
+# The servers of a share are Debian 13's. They are unpacked, not installed: see NOTICE.
+FROM docker.io/library/debian:bookworm-slim AS share-scripts
+COPY hack/lib.sh hack/debian.sh hack/share-root.sh /hack/
+
+FROM share-scripts AS nfs-root
+RUN root=$(/hack/share-root.sh nfs) && mv "$root" /tools
+
+FROM share-scripts AS smb-root
+RUN root=$(/hack/share-root.sh smb) && mv "$root" /tools
+
+FROM scratch AS installed-nfs
+COPY --from=nfs-root /tools/ /
+
+FROM scratch AS installed-smb
+COPY --from=smb-root /tools/ /
+
+FROM unpacked AS unpacked-nfs
+
+FROM unpacked AS unpacked-smb
+
+# Both servers are root: they act as the users of their clients.
+FROM ${TOOLS}-nfs AS nfs
+LABEL org.opencontainers.image.licenses="Apache-2.0 AND LGPL-3.0-or-later"
+ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin
+COPY --from=programs /bin-out/cask-share /cask-share
+ENTRYPOINT ["/cask-share"]
+
+FROM ${TOOLS}-smb AS smb
+LABEL org.opencontainers.image.licenses="Apache-2.0 AND GPL-3.0-or-later"
+ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin
+COPY --from=programs /bin-out/cask-share /cask-share
+ENTRYPOINT ["/cask-share"]

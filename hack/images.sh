@@ -3,18 +3,18 @@
 # need, from bin/ (make build) into docker-archives under ${CASK_CACHE:-~/.cache/cask},
 # cached by content. Prints one path for each image, by default for all but those
 # of tests: suite is for the pods of Kubernetes' storage suite, network-policies
-# enforces these on the lab.
+# enforces these on the lab, and smb is large and only for shares with smbSecret.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
 
 BASE=docker.io/library/debian:bookworm-slim
 PREFIX=${CASK_IMAGE_PREFIX:-localhost/}
 TAG=${CASK_IMAGE_TAG:-dev}
-PRODUCT=(operator csi target replica ioc mover)
+PRODUCT=(operator csi target replica ioc mover nfs)
 SIDECARS=(csi-provisioner csi-attacher csi-resizer csi-snapshotter csi-snapshot-controller)
 KEEP=5 # other checkouts may be about to load theirs
 ALL=("${PRODUCT[@]}" "${SIDECARS[@]}" postgres)
-KNOWN=("${ALL[@]}" suite network-policies)
+KNOWN=("${ALL[@]}" smb suite network-policies)
 SUITE=$ROOT/test/conformance/kubernetes
 
 # builder is buildah with all of its state in the cache.
@@ -68,6 +68,14 @@ suite_names() {
     grep -E '^registry\.k8s\.io/(e2e-test-images/(agnhost|busybox|nginx|jessie-dnsutils)|pause):' | sort
 }
 
+# program_of NAME prints the program of bin/ that an image has, if any.
+program_of() {
+  case $1 in
+  nfs | smb) echo bin/cask-share ;;
+  *) [[ " ${PRODUCT[*]} " != *" $1 "* ]] || echo "bin/cask-$1" ;;
+  esac
+}
+
 # key_of NAME prints a hash of all that goes into an image.
 key_of() {
   local image
@@ -77,6 +85,7 @@ key_of() {
   postgres) content_key "$ROOT/deploy/examples/postgres" -- "$image" "$BASE_KEY" ;;
   network-policies) content_key "$POLICY_DIR/$1" "$ROOT/hack/lab/archive.sh" -- "$image" ;;
   csi-*) content_key "$SIDECAR_DIR/$1" "$ROOT/hack/lab/archive.sh" -- "$image" ;;
+  nfs | smb) content_key "$ROOT"/{Dockerfile,bin/cask-share,hack/share-root.sh,hack/debian.sh} -- "$image" ;;
   *) content_key "$ROOT/Dockerfile" "$ROOT/bin/cask-$1" -- "$image" "$BASE_KEY" ;;
   esac
 }
@@ -118,10 +127,22 @@ make_suite_image() {
   name_archive "$1" "${names[@]}"
 }
 
+# make_share_image NAME OUT takes the root that the tests of shares use.
+make_share_image() (
+  root=$("$ROOT/hack/share-root.sh" "$1")
+  context=$2.context
+  trap 'rm -rf "$context"' EXIT
+  mkdir -p "$context/bin"
+  cp "$ROOT/bin/cask-share" "$context/bin"
+  cp -al "$root" "$context/tools"
+  exclusively bud "$1" --target "$1" --build-arg PROGRAMS=prebuilt --build-arg TOOLS=unpacked -f "$ROOT/Dockerfile" "$context" "$2"
+)
+
 # make_image NAME OUT
 make_image() {
   case $1 in
   suite) exclusively make_suite_image "$2" ;;
+  nfs | smb) make_share_image "$1" "$2" ;;
   postgres) exclusively bud "$1" "$ROOT/deploy/examples/postgres" "$2" ;;
   network-policies) "$ROOT/hack/lab/archive.sh" "$POLICY_DIR/$1" "$(image_of "$1")" "$2" ;;
   csi-*) "$ROOT/hack/lab/archive.sh" "$SIDECAR_DIR/$1" "$(image_of "$1")" "$2" ;;
@@ -138,7 +159,7 @@ use() {
 }
 
 main() {
-  local name file
+  local name file program
   [ $# -gt 0 ] || set -- "${ALL[@]}"
   BASE_KEY=$(declare -f base_archive | sha256sum | cut -c1-16)
   mkdir -p "$CACHE"
@@ -147,7 +168,8 @@ main() {
   [[ " $* " != *" network-policies "* ]] || POLICY_DIR=$("$ROOT/hack/lab/build.sh" policies)
   for name in "$@"; do
     [[ " ${KNOWN[*]} " == *" $name "* ]] || die "no image $name; there are: ${KNOWN[*]}"
-    [[ " ${PRODUCT[*]} " != *" $name "* ]] || [ -x "$ROOT/bin/cask-$name" ] || die "no bin/cask-$name; run make build first"
+    program=$(program_of "$name")
+    [ -z "$program" ] || [ -x "$ROOT/$program" ] || die "no $program; run make build first"
     file=$CACHE/images/$name-$(key_of "$name").tar
     cached "$file" make_image "$name" >&2
     use "$file"

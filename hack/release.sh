@@ -58,13 +58,28 @@ manifests() {
   archive "$tree/deploy/monitoring" dashboards | gzip -n9 >"$OUT/cask-dashboards.tar.gz"
 }
 
+# program_file NAME ARCH prints where the program of an image is.
+program_file() {
+  case $1 in
+  cask-nfs | cask-smb) echo "$WORK/$2/$1/bin/cask-share" ;;
+  *) echo "$WORK/$2/$1/bin/$1" ;;
+  esac
+}
+
 # program NAME ARCH compiles what an image runs, into the directory that the image is made of.
 program() {
-  local out=$WORK/$2/$1/bin/$1
+  local out root
+  out=$(program_file "$1" "$2")
   [ ! -e "$out" ] || return 0
   step "$1 for $2"
   case $1 in
   csi-*) sidecar "$1" "$2" "$out" ;;
+  cask-nfs | cask-smb)
+    GOARCH=$2 hack/build.sh share "$out" "$VERSION"
+    # A cache of its own, so that a release has Debian's newest fixes.
+    root=$(CASK_CACHE=$WORK/cache hack/share-root.sh "${1#cask-}" "$2")
+    mv "$root" "$WORK/$2/$1/tools"
+    ;;
   *) GOARCH=$2 hack/build.sh "${1#cask-}" "$out" "$VERSION" ;;
   esac
   [ "$1" != cask-csi ] || tools "$2" "$WORK/$2/$1/tools"
@@ -115,12 +130,13 @@ image() {
 
 # contents NAME ARCH writes the list of what is in an image.
 contents() {
-  local packages=/dev/null libraries=()
+  local packages=/dev/null libraries=() debian=12
   case $1 in
   cask-csi | cask-ioc) packages=$WORK/$2/$1/tools/var/lib/dpkg/status.d ;;
+  cask-nfs | cask-smb) packages=$WORK/$2/$1/tools/var/lib/dpkg/status.d debian=13 ;;
   cask-replica) packages=$(hack/sysroot.sh "$2")/var/lib/dpkg/status.d libraries=(pkg/store/dmu) ;;
   esac
-  "$WORK/release" sbom "$1" "$2" "$WORK/$2/$1/bin/$1" "$packages" "${libraries[@]}" >"$OUT/sbom/$1-$2.spdx.json"
+  DEBIAN=$debian "$WORK/release" sbom "$1" "$2" "$(program_file "$1" "$2")" "$packages" "${libraries[@]}" >"$OUT/sbom/$1-$2.spdx.json"
 }
 
 # plugin SYSTEM ARCH writes the archive of kubectl-cask. On Linux it has what `cask local` starts.

@@ -42,6 +42,7 @@ LATER='zfs ZFS, compiled for user space
 runtime containerd and runc, for the lab cluster
 kube Kubernetes and etcd, from conda-forge or compiled
 sidecars the CSI sidecars, compiled
+share-root NFS-Ganesha, Samba and their test clients, unpacked from Debian 13
 versitygw an S3 server for the demo and for tests, compiled
 images container images of Cask and PostgreSQL'
 
@@ -197,6 +198,7 @@ install_all() {
     link_prometheus
     for name in libiscsi zdb zfs; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
     "$ROOT/hack/zfs.sh" >/dev/null
+    "$ROOT/hack/share-root.sh" nfs >/dev/null # tests unpack the larger ones when they need them
   fi
   step "set up, with $(go env GOVERSION)"
 }

@@ -103,7 +103,7 @@ func packagesIn(name string) ([]part, error) {
 			version, arch := fields.Get("Version"), fields.Get("Architecture")
 			parts = append(parts, part{
 				name: name, version: version, source: "Debian's source package " + cmp.Or(source, name),
-				url: "pkg:deb/debian/" + name + "@" + url.QueryEscape(version) + "?arch=" + arch + "&distro=debian-12",
+				url: "pkg:deb/debian/" + name + "@" + url.QueryEscape(version) + "?arch=" + arch + "&distro=debian-" + cmp.Or(os.Getenv("DEBIAN"), "12"),
 			})
 		}
 		if errors.Is(err, io.EOF) {

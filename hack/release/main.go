@@ -7,7 +7,8 @@
 //
 // sbom prints the contents of an image as SPDX JSON. PACKAGES describes Debian packages, as a
 // file or a directory of dpkg. All of them are in the image, unless LIBRARIES is given. This is
-// a Go package that links C libraries, and the image has only the packages of these.
+// a Go package that links C libraries, and the image has only the packages of these. The variable
+// DEBIAN is the version of Debian, by default 12.
 package main
 
 import (

@@ -60,7 +60,8 @@ func importCommand(cl *cluster) *cobra.Command {
 	c := &cobra.Command{
 		Use: "import FILE CLAIM|NAMESPACE/CLAIM", Args: cobra.ExactArgs(2),
 		Short: "Create a claim from a disk image, raw or qcow2",
-		Long:  "The data goes through the API server. The claim is created when all of it has been written and read back.",
+		Long: "The data goes through the API server. The claim is created when all of it has been written and read back.\n" +
+			"It is ReadWriteOnce. To fill a share, copy the files from this claim in a pod that mounts both.",
 	}
 	t := transferFlags(c, "StorageClass of the claim (default the cluster's default class, or the only one of Cask)")
 	var r transfer.ImportRequest

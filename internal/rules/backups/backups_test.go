@@ -74,3 +74,11 @@ func TestIsBaseOf(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOpenNoShare(t *testing.T) {
+	v := &v1alpha1.Volume{Spec: v1alpha1.VolumeSpec{Share: true, Writers: v1alpha1.Hosts{{}}, Clients: v1alpha1.Hosts{{}},
+		ShareAccess: v1alpha1.ShareAccess{NFSAllow: []string{"192.0.2.0/24"}, SMBSecret: "people"}}}
+	if s := SettingsOf(v); !s.Share || s.IsOpen() || s.Writers != nil || s.Clients != nil {
+		t.Errorf("%+v", s)
+	}
+}

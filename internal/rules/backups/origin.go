@@ -14,10 +14,12 @@ type Origin struct {
 	Seq   int64 `json:"seq"`
 }
 
-// SettingsOf returns the spec of a volume without its attachments and its source.
+// SettingsOf returns the spec of a volume without its hosts and its source. It also leaves out who
+// may use a share from outside: addresses and Secrets mean something else in another cluster.
 func SettingsOf(v *v1alpha1.Volume) v1alpha1.VolumeSpec {
 	spec := *v.Spec.DeepCopy()
 	spec.Attachment, spec.Readers, spec.Source, spec.PreferredNode = nil, nil, nil, ""
+	spec.Writers, spec.Clients, spec.ShareAccess = nil, nil, v1alpha1.ShareAccess{}
 	return spec
 }
 

@@ -27,7 +27,7 @@ type Volume struct {
 	// Labels and Annotations are those that a recovered Volume must have too.
 	Labels      map[string]string `json:"labels,omitempty"`
 	Annotations map[string]string `json:"annotations,omitempty"`
-	// Spec has no attachments.
+	// Spec has no attachments, writers or clients.
 	Spec v1alpha1.VolumeSpec `json:"spec"`
 	// Deleted says that only the recycle bin or its snapshots keep the volume.
 	Deleted   bool        `json:"deleted,omitempty"`
@@ -57,6 +57,7 @@ func Of(v *v1alpha1.Volume, snapshots []Snapshot) Volume {
 	d := Volume{UID: v.UID, Created: v.CreationTimestamp, Spec: *v.Spec.DeepCopy(), Deleted: isDeleted(v), Binding: pv.BindingOf(v),
 		Labels: pick(v.Labels, v1alpha1.LabelStandby), Annotations: pick(v.Annotations, v1alpha1.AnnotationSite, v1alpha1.AnnotationImported)}
 	d.Spec.Attachment, d.Spec.Readers, d.Spec.PreferredNode = nil, nil, v.PinnedNode()
+	d.Spec.Writers, d.Spec.Clients = nil, nil
 	if s := v.Status.Source; s != nil && s.Seq != 0 {
 		d.Source = &Source{Volume: s.Volume, Seq: s.Seq}
 	}

@@ -64,11 +64,15 @@ func (c nodeCheck) checkKernelPath() {
 func (c nodeCheck) checkFileSystem(name string, has Support) {
 	needed := slices.Contains(c.needs.fileSystems, name)
 	missing := fmt.Sprintf("Volumes with %s cannot be mounted, because the kernel lacks that file system.", name)
+	unasked := " No StorageClass asks for it."
+	if name == "xfs" {
+		unasked = " No StorageClass asks for it, but the server of a ReadWriteMany file system needs it."
+	}
 	switch {
 	case has == No && needed:
 		c.report(problem(findings.Error, "FileSystem", missing, loadModule(name)), "")
 	case has == No:
-		c.report(problem(findings.Warning, "FileSystem", missing+" No StorageClass asks for it.", loadModule(name)), "")
+		c.report(problem(findings.Warning, "FileSystem", missing+unasked, loadModule(name)), "")
 	case has == Unknown && needed:
 		c.report(problem(findings.NotChecked, "FileSystem", fmt.Sprintf("The file system %s is not loaded, and the node has no list of its modules.", name), loadModule(name)), "")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -123,6 +124,12 @@ func (b Binding) For(claim types.NamespacedName) Binding {
 func (b Binding) Objects(v *v1alpha1.Volume) (*corev1.PersistentVolume, *corev1.PersistentVolumeClaim) {
 	size := corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(v.CurrentSize(), resource.BinarySI)}
 	mode, modes := cmp.Or(b.VolumeMode, corev1.PersistentVolumeFilesystem), b.AccessModes
+	if v.Spec.Share { // the driver mounts it only in this way
+		mode = corev1.PersistentVolumeFilesystem
+		if !slices.Contains(modes, corev1.ReadWriteMany) {
+			modes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
+		}
+	}
 	if len(modes) == 0 {
 		modes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	}

@@ -62,3 +62,12 @@ func TestStrictVolumeStaysOnItsNode(t *testing.T) {
 		}
 	}
 }
+
+func TestShareGetsReadWriteMany(t *testing.T) {
+	for _, b := range []pv.Binding{{}, fullBinding()} {
+		volume, claim := b.Objects(&v1alpha1.Volume{Spec: v1alpha1.VolumeSpec{Share: true}})
+		if volume.Spec.AccessModes[0] != corev1.ReadWriteMany || claim.Spec.AccessModes[0] != corev1.ReadWriteMany || *claim.Spec.VolumeMode != corev1.PersistentVolumeFilesystem {
+			t.Errorf("%+v and %+v", volume.Spec, claim.Spec)
+		}
+	}
+}

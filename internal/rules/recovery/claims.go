@@ -152,6 +152,7 @@ func (f *found) findBinding() (b pv.Binding) {
 		_ = json.Unmarshal([]byte(f.Object.Annotations[v1alpha1.AnnotationBinding]), &b)
 	case f.newest != nil && f.newest.about.Binding != nil:
 		b = *f.newest.about.Binding
+	case f.Object.Spec.Share: // a file system, also before it is formatted
 	case f.best.Report.FileSystem != "":
 		b.FileSystem = f.best.Report.FileSystem
 	default:

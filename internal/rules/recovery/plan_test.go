@@ -413,3 +413,21 @@ func FuzzReport(f *testing.F) {
 		_, _ = recovery.Decide(&recovery.State{Extents: []recovery.Extent{x}}, recovery.Options{AcceptLoss: true})
 	})
 }
+
+func TestShare(t *testing.T) {
+	share := &v1alpha1.Volume{Spec: v1alpha1.VolumeSpec{Share: true, Writers: v1alpha1.Hosts{{}}, Clients: v1alpha1.Hosts{{}}, ShareAccess: v1alpha1.ShareAccess{SMBSecret: "people"}}}
+	for _, current := range []bool{true, false} {
+		w := &world{disks: disksOf("v", "r0")}
+		w.disks[0].about, w.Options.Claims = description.Of(share, nil), map[string]types.NamespacedName{"v": {Namespace: "shop", Name: "files"}}
+		if !current {
+			w.disks[0].record.Epoch, w.disks[0].Report.Described = 1, 1
+		}
+		got := w.decide(t).Volumes[0]
+		if s := got.Object.Spec; !s.Share || s.Writers != nil || s.Clients != nil || s.IsOpen() != current || !strings.Contains(fmt.Sprint(got.Notes), `smbSecret "people"`) {
+			t.Errorf("current %t: %+v, notes %q", current, s, got.Notes)
+		}
+		if _, claim := got.Binding.Objects(got.Object); claim.Spec.AccessModes[0] != corev1.ReadWriteMany || got.Binding.VolumeMode == corev1.PersistentVolumeBlock {
+			t.Errorf("%+v", claim.Spec)
+		}
+	}
+}

@@ -105,6 +105,7 @@ func (f *found) buildObject() *v1alpha1.Volume {
 		if _, standby := v.Labels[v1alpha1.LabelStandby]; standby {
 			f.note("it is a standby volume, and no node can attach it until its Replication is promoted")
 		}
+		f.checkShareAccess(&v.Spec)
 	}
 	metav1.SetMetaDataAnnotation(&v.ObjectMeta, v1alpha1.AnnotationRecovering, "true")
 	var head uint64
@@ -120,6 +121,18 @@ func (f *found) buildObject() *v1alpha1.Volume {
 		v.Spec.PreferredNode = f.best.Node
 	}
 	return v
+}
+
+// checkShareAccess opens a share again only if no later description can have closed it.
+func (f *found) checkShareAccess(spec *v1alpha1.VolumeSpec) {
+	switch {
+	case !spec.Share || !spec.IsOpen():
+	case f.current:
+		f.note("it is a share that is open to machines outside the cluster, as before: nfsAllow %q, smbSecret %q", spec.NFSAllow, spec.SMBSecret)
+	default:
+		f.note("its description is out of date, so the share stays closed to machines outside the cluster; it had nfsAllow %q, smbSecret %q", spec.NFSAllow, spec.SMBSecret)
+		spec.NFSAllow, spec.SMBSecret = nil, ""
+	}
 }
 
 // guessSpec gives a volume without a description the settings that its extents show, and defaults.

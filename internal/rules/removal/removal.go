@@ -26,6 +26,8 @@ type State struct {
 	// Names of objects.
 	Snapshots, Policies, StorageClasses, SnapshotClasses, CRDs, DrainGuards []string
 	Backups, BackupStores                                                   []string
+	// ShareDisks are the PersistentVolumes of shares whose Volumes are gone. The others go with their Volumes.
+	ShareDisks []string
 	// AdmissionPolicies are those that confine Cask's accounts, if an uninstall would not remove them.
 	AdmissionPolicies []string
 
@@ -37,7 +39,8 @@ type Volume struct {
 	Name     string
 	InUse    bool
 	InBin    bool
-	Nodes    []string // that have it attached
+	Open     bool     // it is a share for machines outside the cluster
+	Nodes    []string // that have it attached, or mount its share
 	Claim    string   // namespace/name; empty if no claim is bound
 	Retained bool     // its PersistentVolume has the reclaim policy Retain
 	Pods     []string // that use the claim
@@ -121,6 +124,9 @@ func describeUsers(v Volume) string {
 	if len(v.Nodes) > 0 {
 		parts = append(parts, "attached to "+strings.Join(v.Nodes, ", "))
 	}
+	if v.Open {
+		parts = append(parts, "a share that machines outside the cluster may have mounted")
+	}
 	if v.Retained {
 		parts = append(parts, "reclaim policy Retain, so delete the PersistentVolume and the Volume too")
 	}
@@ -163,6 +169,8 @@ func listLeftovers(s *State) []leftover {
 		{findings.Problem{Severity: findings.Warning, Check: "DrainBlocked", Kind: "PodDisruptionBudget",
 			What:   "These drain guards would stay, and a drain of their nodes would wait until Cask is installed again.",
 			Remedy: "delete the volumes first; their guards go with them"}, s.DrainGuards},
+		{stay("PersistentVolume", "These PersistentVolumes were those of shares' pods, and would stay. Their Volumes are gone.",
+			"if `kubectl cask recover` finds nothing that you need, delete them with their claims"), s.ShareDisks},
 		{stay("StorageClass", "These StorageClasses can outlast Cask. New claims of them would stay Pending.", "`kubectl delete storageclass NAME`"), s.StorageClasses},
 		{stay("VolumeSnapshotClass", "These VolumeSnapshotClasses would stay.", "`kubectl delete volumesnapshotclass NAME`"), s.SnapshotClasses},
 		{stay("ValidatingAdmissionPolicy", "These admission policies would stay with their bindings, and a later `helm install` could fail on them.",

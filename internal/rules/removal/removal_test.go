@@ -29,6 +29,8 @@ func TestRules(t *testing.T) {
 		{"uninstalled", State{Uninstalled: true, CRDs: one}, "Warning ObjectLeft", "delete crd"},
 		{"in use", State{Volumes: []Volume{{Name: "v", InUse: true, Claim: "shop/data", Pods: []string{"db-0"}, Nodes: []string{"n1"}}}},
 			"Error VolumeInUse", "claim shop/data; used by db-0; attached to n1"},
+		{"open share", State{Volumes: []Volume{{Name: "v", InUse: true, Open: true}}}, "Error VolumeInUse", "outside the cluster"},
+		{"disk of a share", State{ShareDisks: one}, "Warning ObjectLeft", "shares' pods"},
 		{"idle", State{Volumes: idle}, "Error VolumeLeft", "shop/data"},
 		{"released", State{Volumes: []Volume{{Name: "v", Retained: true}}}, "Error VolumeUnclaimed", "Retain"},
 		{"claims unknown", State{Volumes: []Volume{{Name: "v"}}, Unread: []findings.Object{{Name: "persistentvolumes"}}}, "Error VolumeLeft; NotChecked Unread", ""},

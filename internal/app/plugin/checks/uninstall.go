@@ -44,7 +44,7 @@ func Uninstall(ctx context.Context, cfg *rest.Config, namespace string) (*Report
 	r.gatherProtection(ctx, s)
 	r.gatherLeftovers(ctx, s)
 	s.AdmissionPolicies = r.listStrayPolicies(ctx, s)
-	s.Volumes = r.listVolumes(ctx)
+	s.Volumes, s.ShareDisks = r.listVolumes(ctx)
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("read the cluster: %w", context.Cause(ctx))
 	}
@@ -148,24 +148,27 @@ func (r *reader) listStrayPolicies(ctx context.Context, s *removal.State) []stri
 	return r.listNames(ctx, all("validatingadmissionpolicies", metadataOf(kindPolicy), client.MatchingLabels{labelComponent: "cask-confine"}))
 }
 
-// listVolumes returns all Volumes with their claims and pods.
-func (r *reader) listVolumes(ctx context.Context) []removal.Volume {
-	var volumes []removal.Volume
+// listVolumes returns all Volumes with their claims and pods, and the disks of shares that are gone.
+func (r *reader) listVolumes(ctx context.Context) (volumes []removal.Volume, strayDisks []string) {
 	byName := map[string]int{}
 	visit(ctx, r, all("volumes", &v1alpha1.VolumeList{}), func(v *v1alpha1.Volume) {
-		volume := removal.Volume{Name: v.Name, InUse: v.InUse(), InBin: bin.Holds(v)}
-		for _, a := range v.Attachments() {
+		volume := removal.Volume{Name: v.Name, InUse: v.InUse(), InBin: bin.Holds(v), Open: v.Spec.Share && v.Spec.IsOpen()}
+		for _, a := range v.Users() {
 			volume.Nodes = append(volume.Nodes, a.Node)
 		}
 		byName[v.Name], volumes = len(volumes), append(volumes, volume)
 	})
-	if len(volumes) == 0 {
-		return nil
+	if len(volumes) == 0 && findings.HasName(r.unread, "volumes") {
+		return nil, nil
 	}
 	byClaim := map[string]*removal.Volume{}
 	visit(ctx, r, all("persistentvolumes", &corev1.PersistentVolumeList{}), func(p *corev1.PersistentVolume) {
-		i, ours := byName[pv.VolumeOf(p)]
-		if !ours {
+		name, isDisk := v1alpha1.ParseHandle(pv.VolumeOf(p))
+		i, ours := byName[name]
+		if isDisk && !ours {
+			strayDisks = append(strayDisks, p.Name)
+		}
+		if isDisk || !ours {
 			return
 		}
 		v := &volumes[i]
@@ -176,7 +179,7 @@ func (r *reader) listVolumes(ctx context.Context) []removal.Volume {
 		}
 	})
 	r.addPods(ctx, byClaim)
-	return volumes
+	return volumes, strayDisks
 }
 
 // addPods adds the pods that have not ended to the volumes of their claims.

@@ -19,7 +19,7 @@ type Facts struct {
 	PV        *corev1.PersistentVolume      // nil when not made, or gone
 	Volume    *v1alpha1.Volume              // nil when not made, or gone
 	Consumers []corev1.Pod                  // pods that name Claim
-	Pods      []corev1.Pod                  // of the target and the replicas
+	Pods      []corev1.Pod                  // of the target, the replicas and the share
 	Nodes     []corev1.Node
 	Pools     []v1alpha1.StoragePool
 	Events    []corev1.Event // about Claim, PV and Volume, oldest first
@@ -32,7 +32,10 @@ type Facts struct {
 	PodWarnings map[string]corev1.Event // the newest about each of Pods that is pending, by its name
 
 	Paths       map[string]attachments.Attachment // by node; only those that their nodes have reported
+	HostPaths   map[string]attachments.Attachment // the same for writers and clients
 	RetiredPods []corev1.Pod                      // outdated attach pods that still serve the volume
+
+	OutsideServices []corev1.Service // by which machines outside the cluster reach a share
 }
 
 func (f *Facts) node(name string) *corev1.Node {

@@ -26,7 +26,7 @@ func Findings(f *Facts) []Finding {
 	for _, rule := range []func(*Facts) []Finding{
 		claimFindings, binFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
 		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
-		uploadFindings, proofFindings,
+		shareFindings, hostFindings, uploadFindings, proofFindings,
 		rollbackFindings, sourceFindings,
 		replicationFindings,
 		growthFindings, recoveryFindings,
@@ -274,7 +274,7 @@ func attachmentFindings(f *Facts) []Finding {
 	}
 	var all []Finding
 	for _, p := range f.Consumers {
-		if p.Spec.NodeName != "" && p.Spec.NodeName != a.Node && p.Status.Phase == corev1.PodPending {
+		if !v.Spec.Share && p.Spec.NodeName != "" && p.Spec.NodeName != a.Node && p.Status.Phase == corev1.PodPending {
 			all = append(all, one("stop the pod that uses it there, or schedule both pods on one node: only one node at a time can use the volume",
 				"Pod %s is waiting on node %s, but the volume is attached to node %s.", p.Name, p.Spec.NodeName, a.Node)...)
 		}

@@ -43,7 +43,7 @@ func Gather(ctx context.Context, c client.Reader, n Name) (*Facts, error) {
 	g.facts.System = findSystemNamespace(ctx, c, n.System)
 	g.gatherReplication(ctx)
 	return g.facts, errors.Join(g.consumers(ctx), g.pods(ctx), g.gatherPodWarnings(ctx), g.gatherVolumeBackups(ctx), g.gatherDrills(ctx),
-		g.surroundings(ctx), g.events(ctx), g.gatherPaths(ctx), g.gatherRetiredPods(ctx))
+		g.surroundings(ctx), g.events(ctx), g.gatherPaths(ctx), g.gatherRetiredPods(ctx), g.gatherShareServices(ctx))
 }
 
 type gatherer struct {
@@ -141,11 +141,16 @@ func (g *gatherer) fromClaim(ctx context.Context) error {
 		g.facts.PV = bound
 		name = pv.VolumeOf(bound)
 	}
+	name, isDisk := v1alpha1.ParseHandle(name)
 	if name == "" {
 		return nil
 	}
 	if found, err = g.get(ctx, client.ObjectKey{Name: name}, v); found {
 		g.facts.Volume = v
+	}
+	if found && isDisk { // the claim of the share's own pod: explain that of its users
+		g.facts.Claim, g.facts.PV = nil, nil
+		return g.fromVolume(ctx)
 	}
 	return err
 }

@@ -9,30 +9,47 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/publishcontext"
 	"github.com/cask-storage/cask/internal/rules/attachments"
 )
 
 // gatherPaths reads how the nodes have attached the volume. A user who may not read that
 // still gets the rest.
-func (g *gatherer) gatherPaths(ctx context.Context) error {
+func (g *gatherer) gatherPaths(ctx context.Context) (err error) {
 	v := g.facts.Volume
 	if v == nil {
 		return nil
 	}
-	g.facts.Paths = map[string]attachments.Attachment{}
-	for _, a := range v.Attachments() {
+	if g.facts.Paths, err = g.readPaths(ctx, plainAttachments(v)); err != nil {
+		return err
+	}
+	g.facts.HostPaths, err = g.readPaths(ctx, hostsOf(v).hosts.Attachments())
+	return err
+}
+
+// plainAttachments leaves out the writers, which have a table of their own.
+func plainAttachments(v *v1alpha1.Volume) []v1alpha1.VolumeAttachment {
+	if len(v.Spec.Writers) > 0 {
+		return nil
+	}
+	return v.Attachments()
+}
+
+func (g *gatherer) readPaths(ctx context.Context, all []v1alpha1.VolumeAttachment) (map[string]attachments.Attachment, error) {
+	paths := map[string]attachments.Attachment{}
+	for _, a := range all {
 		var event corev1.Event
 		_, err := g.get(ctx, client.ObjectKey{Namespace: g.facts.System, Name: attachments.EventName(a.Node)}, &event)
 		if err != nil && !apierrors.IsForbidden(err) {
-			return err
+			return nil, err
 		}
 		report, _ := attachments.Decode(&event)
-		if path, found := report.Find(v.Name, publishcontext.HostNQN(a.Node, a.ID)); found {
-			g.facts.Paths[a.Node] = path
+		if path, found := report.Find(g.facts.Volume.Name, publishcontext.HostNQN(a.Node, a.ID)); found {
+			paths[a.Node] = path
 		}
 	}
-	return nil
+	return paths, nil
 }
 
 func (g *gatherer) gatherRetiredPods(ctx context.Context) error {
@@ -52,7 +69,7 @@ func (g *gatherer) gatherRetiredPods(ctx context.Context) error {
 // paths prints the path of each attachment and the reason for it, and where the volume keeps an
 // outdated attach pod.
 func (p *printer) paths(f *Facts) {
-	for _, a := range f.Volume.Attachments() {
+	for _, a := range plainAttachments(f.Volume) {
 		if path, known := f.Paths[a.Node]; known {
 			p.line("  path on node %s: %s (%s)", a.Node, path.Path, oneLine(path.Why))
 		} else {

@@ -55,6 +55,7 @@ func Write(w io.Writer, f *Facts) error {
 		p.limits(f)
 		p.locality(f)
 		p.paths(f)
+		p.sharing(f)
 		p.volumeBackups(f)
 		p.proof(f)
 		p.source(f.Volume)
@@ -132,6 +133,7 @@ func unusual(v *v1alpha1.Volume) string {
 	for i, s := range settings.Of(v.Spec) {
 		switch s.Name {
 		case "replicas", "consistency", "zones", "minVoters", "durability", "authentication", "authenticationSecret", "encryption", "sleepAfter":
+		case "nfsAllow", "smbSecret", "smbOwner", "shareService": // in the share's section
 		case "growAt", "growBy", "growTo": // the claim can override them
 		default:
 			if s.Value != "" && s != usual[i] && !settings.IsLimit(s.Name) {
@@ -240,6 +242,10 @@ func (p *printer) target(f *Facts) {
 	}
 	if len(v.Spec.Readers) > 0 {
 		p.line("  attached for reading to nodes %s", nodesOf(v))
+		return
+	}
+	if len(v.Spec.Writers) > 0 {
+		p.line("  attached for writing to nodes %s", nodesOf(v))
 		return
 	}
 	p.line("  not attached to a node")

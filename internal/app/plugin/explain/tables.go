@@ -56,8 +56,12 @@ func writeVolumes(w io.Writer, volumes []v1alpha1.Volume, claims map[string]stri
 
 func nodesOf(v *v1alpha1.Volume) string {
 	var names []string
-	for _, a := range v.Attachments() {
-		names = append(names, a.Node)
+	for _, a := range v.Users() {
+		name := a.Node
+		if h := hostsOf(v).hosts.On(name); h != nil && h.Fence != "" {
+			name += "(" + h.Fence + ")"
+		}
+		names = append(names, name)
 	}
 	return strings.Join(names, ",")
 }

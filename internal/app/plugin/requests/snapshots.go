@@ -30,6 +30,11 @@ func RollBack(ctx context.Context, c client.Client, volume string, to *v1alpha1.
 			return err
 		}
 		switch {
+		case v.InUse() && v.Spec.Share && v.Spec.IsOpen():
+			return fmt.Errorf("volume %s is a share that is open to machines outside the cluster; unmount it there, remove nfsAllow and smbSecret "+
+				"from the Volume's spec, stop the pods that use it, and wait until the share's pod is gone", volume)
+		case v.InUse() && v.Spec.Share:
+			return fmt.Errorf("volume %s is a share that is in use; stop its pods on all nodes, and wait until the share's pod is gone", volume)
 		case v.InUse():
 			return fmt.Errorf("volume %s is in use, or open to initiators; stop its pods and wait until it is detached", volume)
 		case v.RollingBack() && v.Status.Rollback.UID != to.StoredName():

@@ -53,3 +53,17 @@ func TestNewRequestKeepsVolumeMixed(t *testing.T) {
 		t.Errorf("accepted during a rollback: %v", err)
 	}
 }
+
+func TestRollBackOfShareInUse(t *testing.T) {
+	for secret, want := range map[string]string{"": "on all nodes", "people": "remove nfsAllow and smbSecret"} {
+		c, reload := mixedVolume(t)
+		v := reload()
+		v.Spec.Share, v.Spec.SMBSecret, v.Spec.Clients = true, secret, v1alpha1.Hosts{{}}
+		if err := c.Update(t.Context(), v); err != nil {
+			t.Fatal(err)
+		}
+		if err := RollBack(t.Context(), c, v.Name, &v1alpha1.Snapshot{Spec: v1alpha1.SnapshotSpec{Volume: v.Name}}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -133,6 +135,7 @@ func (c Claims) Create(ctx context.Context) error {
 			return errors.Join(explainRefusal(item, err), c.deleteSnapshots(ctx, c.Items[n:]))
 		}
 		fmt.Fprintf(c.Out, "claim %s is created from %s\n", item.claimName(), item.Backup.ID)
+		c.warnIfOpen(ctx, item.Claim)
 		if item.Backup.Damaged {
 			fmt.Fprintln(c.Out, "  This backup is known to be damaged. The rest is restored, and `kubectl cask explain` names the ranges.")
 		}
@@ -140,6 +143,21 @@ func (c Claims) Create(ctx context.Context) error {
 	_, err := fmt.Fprintf(c.Out, "Pods can use the claims now. When they are bound, this removes the other objects, and keeps the backups:\n"+
 		"  kubectl delete volumesnapshots,volumesnapshotcontents -A -l %s=%s\n", LabelRun, c.Items[0].Content.GetLabels()[LabelRun])
 	return err
+}
+
+// warnIfOpen: a backup opens no share, but a StorageClass can, and the backup has chosen that.
+func (c Claims) warnIfOpen(ctx context.Context, claim *corev1.PersistentVolumeClaim) {
+	var class storagev1.StorageClass
+	isShare := slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteMany) && *claim.Spec.VolumeMode == corev1.PersistentVolumeFilesystem
+	if !isShare || c.Client.Get(ctx, client.ObjectKey{Name: *claim.Spec.StorageClassName}, &class) != nil {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(class.Parameters)) {
+		opens := strings.EqualFold(name, "nfsAllow") || strings.EqualFold(name, "smbSecret")
+		if value := class.Parameters[name]; opens && value != "" {
+			fmt.Fprintf(c.Out, "  StorageClass %s opens this share to machines outside the cluster (%s: %s).\n", class.Name, name, value)
+		}
+	}
 }
 
 func (c Claims) createSnapshots(ctx context.Context) error {

@@ -36,7 +36,17 @@ func (c *Cluster) Export(ctx context.Context, x *v1alpha1.Snapshot, path string)
 	if err := publish(file.Name(), path); err != nil {
 		return "", fmt.Errorf("the image is complete in %s, but did not get its name: %w", file.Name(), err)
 	}
-	return fmt.Sprintf("%s (%s) has the content of the snapshot. %s of data were written and read back.", path, formatSize(size), formatSize(received.Data)), nil
+	return fmt.Sprintf("%s (%s) has the content of the snapshot. %s of data were written and read back.%s",
+		path, formatSize(size), formatSize(received.Data), c.describeShare(ctx, x.Spec.Volume)), nil
+}
+
+// describeShare returns a sentence about the image of a share, and "" for other volumes.
+func (c *Cluster) describeShare(ctx context.Context, volume string) string {
+	var v v1alpha1.Volume
+	if c.Get(ctx, client.ObjectKey{Name: volume}, &v) != nil || !v.Spec.Share {
+		return ""
+	}
+	return " It is the XFS of a share: the files are in its directory data."
 }
 
 // createTemporary creates an empty disk next to path, which only its owner can read.

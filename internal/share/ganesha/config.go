@@ -13,13 +13,13 @@ import (
 // configuration departs from Ganesha's defaults for these reasons:
 //
 //	Unique_Server_Id      It is the write verifier. The default is the start time in seconds, which can repeat.
-//	Access_Type = None    Without an IPv6 address, Ganesha ignores Bind_Addr and listens everywhere.
+//	Interface_Name        Only the gate may connect. Without an IPv6 address, Ganesha ignores Bind_Addr.
 //	Lease, grace          Grace ends only on a tick of half the lease.
 //	Scope, owner          A client reclaims only from what it takes for the same server.
 //	Expiration, chunks    Samba changes the same files, and the kernel caches them anyway.
 const configuration = `NFS_CORE_PARAM {
 	Protocols = 4;
-	Bind_Addr = 127.0.0.1;
+	Interface_Name = lo;
 	NFS_Port = %[1]d;
 	Enable_UDP = false;
 	Enable_NLM = false;
@@ -47,7 +47,10 @@ MDCACHE {
 	Dir_Chunk = 0;
 	Entries_HWMark = 20000;
 }
-LOG { Format { date_format = none; time_format = none; EPOCH = false; HOSTNAME = false; PROGNAME = false; PID = false; THREAD_NAME = false; } }
+LOG { Format {
+	date_format = none; time_format = none; EPOCH = false; HOSTNAME = false; PROGNAME = false; PID = false;
+	THREAD_NAME = false; FILE_NAME = false; LINE_NUM = false;
+} }
 EXPORT {
 	Export_Id = 1;
 	Path = %[5]q;
@@ -61,8 +64,8 @@ EXPORT {
 	MaxRead = 1048576;
 	MaxWrite = 1048576;
 	FSAL { Name = VFS; }
-	CLIENT { Clients = %[6]s; Access_Type = RW; Squash = No_Root_Squash; }
-	CLIENT { Clients = %[7]s; Access_Type = RW; Squash = Root_Squash; Anonymous_Uid = 65534; Anonymous_Gid = 65534; }
+	CLIENT { Clients = %[6]s; Protocols = 4; Access_Type = RW; Squash = No_Root_Squash; }
+	CLIENT { Clients = %[7]s; Protocols = 4; Access_Type = RW; Squash = Root_Squash; Anonymous_Uid = 65534; Anonymous_Gid = 65534; }
 }
 `
 

@@ -29,6 +29,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -140,6 +141,9 @@ func (s *Server) runOnce(ctx context.Context) error {
 }
 
 func (s *Server) command(generation uint32) (*exec.Cmd, error) {
+	if err := unix.Access("/tmp", unix.W_OK); err != nil { // Ganesha tries a lock there
+		return nil, fmt.Errorf("without a writable /tmp, Ganesha would keep its locks from Samba: %w", err)
+	}
 	blkid, err := s.pinFileSystemID()
 	config := filepath.Join(s.RunDir, "ganesha.conf")
 	if err := errors.Join(err, s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation)), 0o600)); err != nil {
@@ -156,15 +160,30 @@ func (s *Server) relayLog(ctx context.Context, output io.Reader, graceEnded func
 		if err != nil {
 			return
 		}
-		text, level := string(line), slog.LevelInfo
+		text := strings.Trim(string(line), ": ")
 		if strings.Contains(text, graceOver) {
 			graceEnded()
 		}
-		if strings.Contains(text, ":FATAL :") || strings.Contains(text, ":MAJ :") {
-			level = slog.LevelError
-		}
-		s.Log.Log(ctx, level, "ganesha", "message", strings.TrimSpace(text))
+		s.Log.Log(ctx, levelOf(text), "ganesha", "message", text)
 	}
+}
+
+// levelOf hides what Ganesha says at each start, also about D-Bus and rpcbind, which it does not need.
+func levelOf(line string) slog.Level {
+	has := func(parts ...string) bool {
+		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(line, part) })
+	}
+	switch {
+	case has(":FATAL :"):
+		return slog.LevelError
+	case has(":DBUS :", "__Register_program", "_time_validity", "domainname", "PR_SET_IO_FLUSHER", "RADOS"):
+		return slog.LevelDebug
+	case has(":MAJ :", ":CRIT :", ":WARN :"):
+		return slog.LevelWarn
+	case has("GRACE"):
+		return slog.LevelInfo
+	}
+	return slog.LevelDebug
 }
 
 // watch reports the phases of a process, and returns when that must end or has ended.

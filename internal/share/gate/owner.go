@@ -1,48 +1,42 @@
 package gate
 
 import (
+	"bytes"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 )
 
 // NFS 4.1 (RFC 8881).
 const (
 	opPutFH, opPutRootFH, opSetAttr, opSequence = 22, 24, 34, 53
-	ownerBits                                   = 1<<(36-32) | 1<<(37-32) // in the second word of a bitmap
+	attrOwner, attrGroup                        = 36, 37
 )
 
-// terminateOwner appends four zeroes to the attributes of a SETATTR that sets an owner or a group.
-// Ganesha 9.14 parses such a number as a C string (name2id). If it is the last attribute, and has 4 or
-// 8 digits and so no padding, Ganesha reads on into its heap, and fails or sets another ID.
-// Any other record is returned as it is.
+// terminateOwner appends a NUL to an owner or a group of 4 or 8 digits that ends the attributes
+// of a SETATTR. Ganesha 9.14 parses the number as a C string (name2id). Without padding after it, Ganesha
+// reads on into its heap, and fails or sets another ID. Any other record is returned as it is.
 func terminateOwner(record []byte) []byte {
 	c := cursor{record: record, at: 8}
-	isCall := c.word() == typeCall
-	c.at += 12 // the versions and the program
-	isCompound := c.word() == 1
-	for range 2 { // credential and verifier
-		c.word()
-		c.skipOpaque()
-	}
-	c.skipOpaque() // the tag
-	c.at += 8      // the minor version, and the number of operations
-	if !isCall || !isCompound || !c.findSetAttr() {
+	if !c.findSetAttr() || !c.endsWithOwner() {
 		return record
 	}
-	c.at += 16
-	words := c.word()
-	if c.word(); words < 2 || words > 3 || c.word()&ownerBits == 0 {
-		return record
-	}
-	c.at += 4 * int(words-2)
 	lengthAt := c.at
 	if c.skipOpaque(); c.at > len(record) {
 		return record
 	}
-	mended := slices.Concat(record[:c.at], make([]byte, 4), record[c.at:])
-	binary.BigEndian.PutUint32(mended, lastFragment|uint32(len(mended)-4))
-	binary.BigEndian.PutUint32(mended[lengthAt:], uint32(c.at-lengthAt))
-	return mended
+	for _, digits := range []int{4, 8} {
+		start := c.at - digits
+		if start-4 <= lengthAt || int(binary.BigEndian.Uint32(record[start-4:])) != digits || len(bytes.Trim(record[start:c.at], "0123456789")) > 0 {
+			continue
+		}
+		mended := slices.Concat(record[:c.at], make([]byte, 4), record[c.at:])
+		binary.BigEndian.PutUint32(mended, lastFragment|uint32(len(mended)-4))
+		binary.BigEndian.PutUint32(mended[lengthAt:], uint32(c.at-lengthAt))
+		binary.BigEndian.PutUint32(mended[start-4:], uint32(digits+1))
+		return mended
+	}
+	return record
 }
 
 // cursor reads zeroes past the end.
@@ -63,9 +57,18 @@ func (c *cursor) skipOpaque() {
 	c.at += int(length+3) &^ 3
 }
 
-// findSetAttr skips the operations that clients put before it.
+// findSetAttr skips the header of a compound, and the operations that clients put before a SETATTR.
 func (c *cursor) findSetAttr() bool {
-	for {
+	isCall := c.word() == typeCall
+	c.at += 12 // the versions and the program
+	isCompound := c.word() == 1
+	for range 2 { // credential and verifier
+		c.word()
+		c.skipOpaque()
+	}
+	c.skipOpaque() // the tag
+	c.at += 8      // the minor version, and the number of operations
+	for isCall && isCompound {
 		switch c.word() {
 		case opSequence:
 			c.at += 32
@@ -78,4 +81,14 @@ func (c *cursor) findSetAttr() bool {
 			return false
 		}
 	}
+	return false
+}
+
+// endsWithOwner skips the state and the bitmap, whose highest bit must be that of the owner or the group.
+func (c *cursor) endsWithOwner() bool {
+	c.at += 16
+	words := c.word()
+	c.word()
+	highest := 32 + bits.Len32(c.word()) - 1
+	return (highest == attrOwner || highest == attrGroup) && (words == 2 || words == 3 && c.word() == 0)
 }

@@ -77,8 +77,8 @@ func (c Container) Command(t testing.TB, program string, args ...string) *exec.C
 	return cmd
 }
 
-// RunInOwnNetwork runs the tests in a network namespace that has only loopback, and returns their
-// exit code. Without the right to create one, it runs them as they are.
+// RunInOwnNetwork runs the tests in a network namespace that has only loopback, and with mounts of their own.
+// It returns their exit code. Without the right to create one, it runs them as they are.
 func RunInOwnNetwork(m *testing.M) int {
 	var err error
 	switch {
@@ -92,7 +92,7 @@ func RunInOwnNetwork(m *testing.M) int {
 		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=/proc/%d/ns/net", envNetwork, os.Getpid()))
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET, Pdeathsig: unix.SIGKILL}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET, Unshareflags: unix.CLONE_NEWNS, Pdeathsig: unix.SIGKILL}
 		if cmd.Start() != nil {
 			return m.Run()
 		}
@@ -139,12 +139,14 @@ func (c Container) mountAll() error {
 	seal := func(path string) error {
 		return unix.Mount("", c.Root+path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
 	}
-	if err := cmp.Or(bind(c.Root, ""), seal(""), mount("proc", "/proc"), mount("tmpfs", "/run"), mount("tmpfs", "/dev"), mount("tmpfs", "/tmp")); err != nil {
+	if err := cmp.Or(bind(c.Root, ""), seal(""), mount("proc", "/proc"), mount("tmpfs", "/run"), mount("tmpfs", "/tmp"),
+		unix.Mount("tmpfs", c.Root+"/dev", "tmpfs", unix.MS_NODEV, "")); err != nil {
 		return err
 	}
+	// As in a pod, a device node that the container makes cannot be opened.
 	err = errors.Join(bindFile("/dev/null", "/dev/null"), bindFile("/dev/urandom", "/dev/urandom"), bindFile(self, TestProgram))
 	for to, from := range c.Mounts {
 		err = errors.Join(err, os.MkdirAll(c.Root+to, 0o755), bind(from, to))
 	}
-	return cmp.Or(err, seal("/tmp"))
+	return err
 }

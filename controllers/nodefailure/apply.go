@@ -19,10 +19,18 @@ func (r *Reconciler) apply(ctx context.Context, s *State, plan Plan) error {
 			return fmt.Errorf("withdraw the attachment of volume %s: %w", w.Volume.Name, err)
 		}
 	}
+	for _, c := range plan.Hosts {
+		if err := r.patchVolume(ctx, c.Volume, c.apply); err != nil {
+			return fmt.Errorf("change the node's entry in volume %s: %w", c.Volume.Name, err)
+		}
+	}
 	for _, step := range []struct {
 		due bool
 		do  func(context.Context, *State, Plan) error
-	}{{plan.Untaint, r.untaint}, {len(plan.Detach) > 0, r.clearVolumesInUse}, {len(plan.Delete) > 0, r.deletePods}, {plan.Recall, r.announceRemovedNode}} {
+	}{
+		{plan.Untaint, r.untaint}, {len(plan.Detach) > 0, r.clearVolumesInUse}, {len(plan.Delete) > 0, r.deletePods},
+		{plan.Recall, r.announceRemovedNode}, {len(plan.Reattach) > 0, r.deleteRecords},
+	} {
 		if !step.due {
 			continue
 		}
@@ -66,6 +74,22 @@ func (r *Reconciler) deletePods(ctx context.Context, _ *State, plan Plan) error 
 	return nil
 }
 
+// deleteRecords deletes the VolumeAttachments of revoked entries. It reads each Volume again,
+// because the VolumeAttachment was read later, and may belong to a new entry.
+func (r *Reconciler) deleteRecords(ctx context.Context, s *State, plan Plan) error {
+	for _, a := range plan.Reattach {
+		v := &v1alpha1.Volume{}
+		err := r.API.Get(ctx, client.ObjectKeyFromObject(a.Volume), v)
+		if entry := s.entryOf(v); err == nil && entry != nil && entry.Fence == v1alpha1.FenceRevoked {
+			err = r.Client.Delete(ctx, a.Record, client.Preconditions{UID: &a.Record.UID})
+		}
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("delete VolumeAttachment %s of volume %s: %w", a.Record.Name, a.Volume.Name, err)
+		}
+	}
+	return nil
+}
+
 // clearVolumesInUse removes volumes from status.volumesInUse of the Node. The attach/detach
 // controller reads that list (processVolumesInUse, verifyVolumeIsSafeToDetach).
 func (r *Reconciler) clearVolumesInUse(ctx context.Context, s *State, plan Plan) error {
@@ -100,13 +124,17 @@ func (r *Reconciler) announceRemovedNode(ctx context.Context, s *State, _ Plan) 
 }
 
 // patchVolume edits a Volume. It fails with a conflict if the Volume has changed since it was
-// read.
+// read. It updates v, so that one pass can edit a share twice.
 func (r *Reconciler) patchVolume(ctx context.Context, v *v1alpha1.Volume, edit func(*v1alpha1.Volume) error) error {
 	next := v.DeepCopy()
 	if err := edit(next); err != nil {
 		return err
 	}
-	return client.IgnoreNotFound(r.Client.Patch(ctx, next, client.MergeFromWithOptions(v, client.MergeFromWithOptimisticLock{})))
+	if err := r.Client.Patch(ctx, next, client.MergeFromWithOptions(v, client.MergeFromWithOptimisticLock{})); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	*v = *next
+	return nil
 }
 
 func (w Withdrawal) apply(v *v1alpha1.Volume) error {

@@ -29,11 +29,11 @@ const recallEvery = 10 * time.Second
 // pass is one decision about a node that is not ready.
 type pass struct {
 	*State
-	plan     Plan
-	records  records
-	attached []*v1alpha1.Volume // that the node may use
-	uses     []consumer
-	blocked  map[string]string // volumes that stay on the node, and why
+	plan    Plan
+	records records
+	held    []holding
+	uses    []consumer
+	blocked map[string]string // by handle: what stays on the node, and why
 }
 
 // Decide is the whole policy for failed nodes: the table in the package's
@@ -43,10 +43,10 @@ func Decide(s *State) Plan {
 		return planRecoveredNode(s)
 	}
 	recorded := s.mapRecords()
-	p := &pass{State: s, records: recorded, attached: s.listAttached(recorded), plan: Plan{Forget: s.listReattached()}}
+	p := &pass{State: s, records: recorded, held: s.listHoldings(recorded), plan: Plan{Forget: s.listReattached()}}
 	p.plan.Recall = s.Removed && s.Node.UID != "" // one that was left over
 	targets := s.listTargetPods()
-	if len(p.attached)+len(targets) == 0 {
+	if len(p.held)+len(targets) == 0 {
 		return p.plan
 	}
 	if lost := s.countUnhealthyNodes(); 2*lost > len(s.Nodes) {
@@ -140,23 +140,26 @@ func (p *pass) isGraceOver() bool {
 
 // movePods fences the node's volumes, and then moves the pods that use them.
 func (p *pass) movePods() {
-	if len(p.attached) == 0 || !p.isGraceOver() {
+	if len(p.held) == 0 {
 		return
 	}
 	p.uses = p.listConsumers()
+	if !p.isGraceOver() {
+		p.keepOnlyShares()
+	}
 	p.blocked = p.findBlockedVolumes()
-	var fenced []*v1alpha1.Volume
-	for _, v := range p.attached {
-		if why := p.blocked[v.Name]; why != "" {
+	var fenced []holding
+	for _, h := range p.held {
+		if why := p.blocked[h.handle]; why != "" {
 			p.addWaitReason(why)
-		} else if p.isAttachedInSpec(v) {
-			p.withdrawAttachment(v)
-		} else if why := whyNotFenced(v, p.Node.Name); why != "" {
-			p.blocked[v.Name] = why
-			p.addWaitReason(v.Name + ": " + why)
+		} else if p.isAdmitted(h) {
+			p.withdrawAttachment(h)
+		} else if why := h.whyNotFenced(p.Node.Name); why != "" {
+			p.blocked[h.handle] = why
+			p.addWaitReason(h.volume.Name + ": " + why)
 			p.requeueAfter(recheckMove)
 		} else {
-			fenced = append(fenced, v)
+			fenced = append(fenced, h)
 		}
 	}
 	p.reportUnfenceablePods()
@@ -174,11 +177,11 @@ func (p *pass) findBlockedVolumes() map[string]string {
 			used[name] = true
 		}
 	}
-	for _, v := range p.attached {
-		if why := p.whyNodeIsNeeded(v); why != "" {
-			stays[v.Name] = why
-		} else if p.kubeletResponds() && p.isAttachedInSpec(v) && !used[v.Name] {
-			stays[v.Name] = fmt.Sprintf("the kubelet is running and unmounts volume %s itself", v.Name)
+	for _, h := range p.held {
+		if why := p.whyNodeIsNeeded(h.volume); why != "" {
+			stays[h.handle] = why
+		} else if p.kubeletResponds() && p.isAdmitted(h) && !used[h.handle] {
+			stays[h.handle] = fmt.Sprintf("the kubelet is running and unmounts volume %s itself", h.volume.Name)
 		}
 	}
 	for spread := true; spread; {
@@ -200,9 +203,14 @@ func (p *pass) findBlockedVolumes() map[string]string {
 	return stays
 }
 
-func (p *pass) withdrawAttachment(v *v1alpha1.Volume) {
-	p.plan.Withdraw = append(p.plan.Withdraw, Withdrawal{v, p.records.newWithdrawn(v)})
-	p.blocked[v.Name] = "its attachment is being withdrawn"
+func (p *pass) withdrawAttachment(h holding) {
+	v := h.volume
+	if h.listed {
+		p.plan.Hosts = append(p.plan.Hosts, HostChange{Volume: v, Node: p.Node.Name, Fence: v1alpha1.FenceWithdrawn})
+	} else {
+		p.plan.Withdraw = append(p.plan.Withdraw, Withdrawal{v, p.records.newWithdrawn(v)})
+	}
+	p.blocked[h.handle] = "its attachment is being withdrawn"
 	p.requeueAfter(recheckMove)
 	p.plan.Events = append(p.plan.Events, Event{Volume: v, Warning: true, Reason: "AttachmentWithdrawn", Message: fmt.Sprintf(
 		"node %s has not been ready since %s: it may no longer use volume %s; the attachment is restored if the node returns before the volume is moved",
@@ -230,14 +238,15 @@ func whyNotFenced(v *v1alpha1.Volume, node string) string {
 
 // releasePodsAndVolumes deletes the pods all of whose volumes are fenced, and detaches the fenced
 // volumes that no pod uses then.
-func (p *pass) releasePodsAndVolumes(fenced []*v1alpha1.Volume) {
-	var names, inUse []string
+func (p *pass) releasePodsAndVolumes(fenced []holding) {
+	var names, inUse, released []string
 	for _, u := range p.uses {
 		if slices.ContainsFunc(u.volumes, func(v string) bool { return p.blocked[v] != "" }) {
 			inUse = append(inUse, u.volumes...)
 			continue
 		}
 		p.plan.Delete = append(p.plan.Delete, *u.pod)
+		released = append(released, u.volumes...)
 		names = append(names, u.pod.Namespace+"/"+u.pod.Name)
 	}
 	if len(names) > 0 {
@@ -245,8 +254,12 @@ func (p *pass) releasePodsAndVolumes(fenced []*v1alpha1.Volume) {
 			"node %s is not ready, and everything that these pods can write to is fenced from it: %s. They were deleted so that they start on other nodes",
 			p.Node.Name, strings.Join(names, ", "))})
 	}
-	for _, v := range fenced {
-		if !slices.Contains(inUse, v.Name) && p.planDetach(v) {
+	for _, h := range fenced {
+		v, used := h.volume, slices.Contains(inUse, h.handle)
+		if !used || slices.Contains(released, h.handle) {
+			p.revokeHost(h, used)
+		}
+		if !used && p.planDetach(h.handle) {
 			p.plan.Events = append(p.plan.Events, Event{Volume: v, Warning: true, Reason: "NodeOutOfService", Message: fmt.Sprintf(
 				"node %s is out of service: volume %s is fenced from it and may be attached to another node", p.Node.Name, v.Name)})
 		}
@@ -255,8 +268,8 @@ func (p *pass) releasePodsAndVolumes(fenced []*v1alpha1.Volume) {
 
 // planDetach makes Kubernetes detach a fenced volume without waiting for the kubelet. It reports
 // whether there was anything to do.
-func (p *pass) planDetach(v *v1alpha1.Volume) bool {
-	a := p.records[v.Name]
+func (p *pass) planDetach(handle string) bool {
+	a := p.records[handle]
 	if a == nil || a.DeletionTimestamp != nil {
 		return false
 	}
@@ -266,7 +279,7 @@ func (p *pass) planDetach(v *v1alpha1.Volume) bool {
 		p.plan.Recall = p.plan.Recall || due
 		return due
 	}
-	name := corev1.UniqueVolumeName("kubernetes.io/csi/" + v1alpha1.DriverName + "^" + v.Name)
+	name := corev1.UniqueVolumeName("kubernetes.io/csi/" + v1alpha1.DriverName + "^" + handle)
 	if !slices.Contains(p.Node.Status.VolumesInUse, name) {
 		return false
 	}

@@ -1,6 +1,7 @@
 package nodefailure
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -304,6 +305,14 @@ func words(p Plan) string {
 	for _, x := range p.Withdraw {
 		w = append(w, "withdraw "+x.Volume.Name)
 	}
+	for _, c := range p.Hosts {
+		verb := cmp.Or(c.Fence, "admit")
+		if c.Remove {
+			verb = "remove"
+		}
+		w = append(w, verb+" "+c.Volume.Name)
+	}
+	flag("reattach", len(p.Reattach) > 0)
 	flag("wait", len(p.Waiting) > 0)
 	flag("untaint", p.Untaint)
 	for i := range p.Delete {

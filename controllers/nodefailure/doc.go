@@ -38,6 +38,31 @@
 // A pod can move when a controller starts it again, and another reachable node suits it, or when
 // it is terminating. Volumes that share a pod stay or go together.
 //
+// # Writers, clients and shares
+//
+// A node has a ReadWriteMany volume by its entry in spec.writers or spec.clients. It can also have
+// the disk of the same share, by spec.attachment; the volume handle tells the two apart. The table
+// above applies to both, with these differences:
+//
+//	what is known                       what is done                          why it is safe
+//	----------------------------------  ------------------------------------  ------------------------------------------
+//	Ready is Unknown, or the Node was   The share's pod moves without a       Its disk is fenced first. Clients wait, and
+//	removed                             grace period, even if that is 0.      repeat what they have not committed.
+//	An entry is to be withdrawn         Its fence becomes Withdrawn.          The other nodes keep their entries.
+//	The target or share, on another     The entry counts as fenced.           An ID is dropped only after its host is cut
+//	node, lists only admitted IDs; or                                         off. A share whose disk may be given back
+//	no share has the disk                                                     could still write, so it counts as having it.
+//	A pod is to be deleted, or none     The fence becomes Revoked first.      Writes that wait on the node can never
+//	uses the fenced entry                                                     overwrite those of a replacement.
+//	Ready is True, and the entry is     It is admitted again if its           No pod of it has been replaced.
+//	Withdrawn                           VolumeAttachment stays, and it has
+//	                                    pods, none of them terminating.
+//	                                    Otherwise it becomes Revoked.
+//	Ready is True, and the entry is     Its VolumeAttachment is deleted.      A new pod gets a new attachment with a new
+//	Revoked                             Without one, the entry is removed.    ID.
+//	The Node was removed, and a fenced  The entry is removed.                 Its ID is never admitted again.
+//	entry has no VolumeAttachment
+//
 // # Detaching at once
 //
 // Kubernetes' attach/detach controller waits up to six minutes before it detaches a
@@ -63,5 +88,5 @@ package nodefailure
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=list
 // +kubebuilder:rbac:groups=coordination.k8s.io,namespace=kube-node-lease,resources=leases,verbs=list
 // +kubebuilder:rbac:groups=cask.storage,resources=volumes,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=storage.k8s.io,resources=volumeattachments,verbs=get;list;watch
+// +kubebuilder:rbac:groups=storage.k8s.io,resources=volumeattachments,verbs=get;list;watch;delete
 // +kubebuilder:rbac:groups="",resources=events,verbs=create;patch

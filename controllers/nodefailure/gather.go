@@ -69,7 +69,7 @@ func (r *Reconciler) hasCaskObjects(ctx context.Context, s *State) (bool, error)
 	if err := r.Client.List(ctx, &targets, client.InNamespace(r.Namespace), client.MatchingLabels{v1alpha1.LabelRole: v1alpha1.RoleTarget}, client.UnsafeDisableDeepCopy); err != nil {
 		return false, err
 	}
-	return s.Node.Annotations[annotationRecall] != "" || slices.ContainsFunc(volumes.Items, func(v v1alpha1.Volume) bool { return s.isAttachedInSpec(&v) }) ||
+	return s.Node.Annotations[annotationRecall] != "" || slices.ContainsFunc(volumes.Items, func(v v1alpha1.Volume) bool { return s.isAttachedInSpec(&v) || s.entryOf(&v) != nil }) ||
 		slices.ContainsFunc(attachments.Items, func(a storagev1.VolumeAttachment) bool {
 			return a.Spec.Attacher == v1alpha1.DriverName && a.Spec.NodeName == name
 		}) ||
@@ -79,7 +79,11 @@ func (r *Reconciler) hasCaskObjects(ctx context.Context, s *State) (bool, error)
 func wasWithdrawnFrom(node string) func(v1alpha1.Volume) bool {
 	return func(v v1alpha1.Volume) bool {
 		kept, ok := Kept(&v)
-		return ok && kept.Node == node
+		if ok && kept.Node == node {
+			return true
+		}
+		entry := hostsOf(&v).On(node)
+		return entry != nil && entry.Fence != ""
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // consumer is a pod on the node that uses Cask volumes.
 type consumer struct {
 	pod       *corev1.Pod
-	volumes   []string // ours, by name
+	volumes   []string // ours, by handle
 	others    []string // what else it can write to, by the names in its spec
 	whyPinned string   // why it cannot move; empty when it can
 }
@@ -48,11 +48,11 @@ func (s *State) listConsumers() []consumer {
 	return all
 }
 
-// mapClaimsToVolumes maps the namespace/name of each claim to its Volume.
+// mapClaimsToVolumes maps the namespace/name of each claim to its volume handle.
 func (s *State) mapClaimsToVolumes() map[string]string {
 	claims := map[string]string{}
 	for i := range s.PVs {
-		if volume, claim := pv.VolumeOf(&s.PVs[i]), s.PVs[i].Spec.ClaimRef; volume != "" && claim != nil {
+		if volume, claim := handleOf(&s.PVs[i]), s.PVs[i].Spec.ClaimRef; volume != "" && claim != nil {
 			claims[claim.Namespace+"/"+claim.Name] = volume
 		}
 	}

@@ -29,7 +29,7 @@ type Reconciler struct {
 	API    client.Reader // uncached: no decision here may use stale data
 	Events record.EventRecorder
 	// Grace is how long a node may be lost before anything is withdrawn from it;
-	// with 0 nothing is withdrawn, and only targets are replaced.
+	// with 0 only targets and the pods of shares are replaced.
 	Grace     time.Duration
 	Namespace string // of the volumes' own pods
 
@@ -50,7 +50,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 // indexUser is the index of Volumes by listUsers.
 const indexUser = "user"
 
-// listUsers names the node that a Volume is attached to, and the one that it was withdrawn from.
+// listUsers names the nodes that a Volume is attached to, and the one that it was withdrawn from.
 func listUsers(o client.Object) (nodes []string) {
 	v, ok := o.(*v1alpha1.Volume)
 	if !ok {
@@ -61,6 +61,9 @@ func listUsers(o client.Object) (nodes []string) {
 	}
 	if kept, ok := Kept(v); ok {
 		nodes = append(nodes, kept.Node)
+	}
+	for _, h := range *hostsOf(v) {
+		nodes = append(nodes, h.Node)
 	}
 	return nodes
 }

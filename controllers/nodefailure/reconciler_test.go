@@ -2,6 +2,7 @@ package nodefailure
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ func newBench(t *testing.T, s *State, more ...client.Object) *bench {
 		objects = append(objects, &s.PVs[i])
 	}
 	for i := range s.Attachments {
-		s.Attachments[i].Name = "va"
+		s.Attachments[i].Name = fmt.Sprint("va", i)
 		objects = append(objects, &s.Attachments[i])
 	}
 	for i := range s.Pods {

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
-	"github.com/cask-storage/cask/internal/rules/pv"
 )
 
 // State is everything a decision about one Node depends on.
@@ -21,7 +20,7 @@ type State struct {
 	Pods        []corev1.Pod                 // of the node
 	Now         time.Time
 	// Grace is how long a node may be lost before anything is withdrawn from it;
-	// 0 never withdraws.
+	// 0 never withdraws. The disk of a share does not wait for it.
 	Grace time.Duration
 
 	// Removed says that the Node does not exist. Since is when it was removed or became not ready.
@@ -74,6 +73,16 @@ type Plan struct {
 	// Recall tells the attach/detach controller that a removed node has nothing
 	// mounted.
 	Recall bool
+	// Hosts changes entries of writers and clients. It is applied before any pod is deleted.
+	Hosts []HostChange
+	// Reattach lists the VolumeAttachments to delete, because their entries are revoked.
+	Reattach []Reattachment
+}
+
+// Reattachment deletes a VolumeAttachment. Kubernetes creates a new one if a pod needs it.
+type Reattachment struct {
+	Volume *v1alpha1.Volume
+	Record *storagev1.VolumeAttachment
 }
 
 // Withdrawal takes a Volume's attachment away.
@@ -102,7 +111,7 @@ func Kept(v *v1alpha1.Volume) (Withdrawn, bool) {
 
 func (r records) newWithdrawn(v *v1alpha1.Volume) Withdrawn {
 	w := Withdrawn{VolumeAttachment: *v.Spec.Attachment}
-	if record := r[v.Name]; record != nil {
+	if record := r[attachmentHandle(v)]; record != nil {
 		w.Record = record.UID
 	}
 	return w
@@ -121,33 +130,20 @@ func (s *State) listReattached() []*v1alpha1.Volume {
 	return moved
 }
 
-// listAttached returns the volumes that are attached to the node, according to their spec or to a
-// VolumeAttachment.
-func (s *State) listAttached(recorded records) []*v1alpha1.Volume {
-	var mine []*v1alpha1.Volume
-	for i := range s.Volumes {
-		v := &s.Volumes[i]
-		if s.isAttachedInSpec(v) || recorded[v.Name] != nil {
-			mine = append(mine, v)
-		}
-	}
-	return mine
-}
-
 // isAttachedInSpec reports whether the node is the one that the volume's target admits.
 func (s *State) isAttachedInSpec(v *v1alpha1.Volume) bool {
 	return v.Spec.Attachment != nil && v.Spec.Attachment.Node == s.Node.Name
 }
 
-// records has the VolumeAttachments of a node, by the name of their Volume.
+// records has the VolumeAttachments of a node, by volume handle.
 type records map[string]*storagev1.VolumeAttachment
 
-// mapRecords finds the Volume of each attachment. A provisioned PersistentVolume has the same name.
-// A static one has the name in its volume handle.
+// mapRecords finds the handle of each attachment. A provisioned PersistentVolume has its handle as
+// its name; a static one need not.
 func (s *State) mapRecords() records {
 	volumeOf := make(map[string]string, len(s.PVs))
 	for i := range s.PVs {
-		volumeOf[s.PVs[i].Name] = pv.VolumeOf(&s.PVs[i])
+		volumeOf[s.PVs[i].Name] = handleOf(&s.PVs[i])
 	}
 	all := records{}
 	for i := range s.Attachments {
@@ -165,8 +161,8 @@ func (s *State) mapRecords() records {
 
 // hasSameAttachment reports whether the VolumeAttachment from the time of the withdrawal still
 // exists and is not being deleted.
-func (r records) hasSameAttachment(volume string, kept Withdrawn) bool {
-	a := r[volume]
+func (r records) hasSameAttachment(handle string, kept Withdrawn) bool {
+	a := r[handle]
 	return a != nil && a.DeletionTimestamp == nil && kept.Record != "" && a.UID == kept.Record
 }
 

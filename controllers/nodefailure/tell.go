@@ -57,13 +57,18 @@ func planRecoveredNode(s *State) Plan {
 		kept, ok := Kept(v)
 		switch {
 		case !ok || kept.Node != node:
-		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && recorded.hasSameAttachment(v.Name, kept):
+		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && recorded.hasSameAttachment(attachmentHandle(v), kept):
 			plan.Restore = append(plan.Restore, v)
-			plan.Events = append(plan.Events, Event{Volume: v, Reason: "AttachmentRestored", Message: fmt.Sprintf(
-				"node %s is ready again and volume %s was not moved: the node can use it again", node, v.Name)})
+			plan.Events = append(plan.Events, newRestoredEvent(v, node))
 		default:
 			plan.Forget = append(plan.Forget, v)
 		}
 	}
+	s.planRecoveredHosts(&plan, recorded)
 	return plan
+}
+
+func newRestoredEvent(v *v1alpha1.Volume, node string) Event {
+	return Event{Volume: v, Reason: "AttachmentRestored", Message: fmt.Sprintf(
+		"node %s is ready again and volume %s was not moved: the node can use it again", node, v.Name)}
 }

@@ -39,7 +39,8 @@ func ParseHostNQN(nqn string) (v1alpha1.VolumeAttachment, error) {
 }
 
 // Admit returns nil when the host is one of the attachment that the Volume
-// names now, or with frontend iscsi and no attachment one of its initiators, and ErrNotAdmitted when it is not; after any other error the host
+// names now, one of its readers or unfenced writers, or with frontend iscsi and no node one of its
+// initiators. It returns ErrNotAdmitted when it is not; after any other error the host
 // may try again. While the API server cannot be asked, what it said last holds, but
 // no new attachment is admitted. No host is admitted to half a rollback.
 func (v *Volume) Admit(ctx context.Context, hostNQN string) error {
@@ -65,6 +66,12 @@ func (v *Volume) Admit(ctx context.Context, hostNQN string) error {
 	}
 	if slices.ContainsFunc(obj.Spec.Readers, func(a v1alpha1.VolumeAttachment) bool { return a.Node == host.Node && a.ID == host.ID }) {
 		return checkWhole(obj) // it cannot write, so no one needs to know when it is gone
+	}
+	if len(obj.Spec.Writers) > 0 {
+		if err := cmp.Or(checkWriter(obj, host), checkWhole(obj)); err != nil {
+			return err
+		}
+		return v.admitWriter(ctx, host)
 	}
 	if err := cmp.Or(v.mayUse(obj, host), checkWhole(obj)); err != nil {
 		return err
@@ -104,6 +111,9 @@ func (v *Volume) current(ctx context.Context) (*v1alpha1.Volume, error) {
 // listed looks an initiator up: no attachment stands behind it, and nothing
 // fences it but the removal of its name.
 func (v *Volume) listed(obj *v1alpha1.Volume, initiator string) error {
+	if all := obj.Spec.Writers; len(all) > 0 {
+		return fmt.Errorf("volume %s has a writer on node %s: %w: initiator %.*q must wait until all are detached", v.o.Volume, all[0].Node, ErrNotAdmitted, maxNQN, initiator)
+	}
 	if a := obj.Spec.Attachment; a != nil {
 		return fmt.Errorf("volume %s is attached to node %s: %w: initiator %.*q must wait until it is detached", v.o.Volume, a.Node, ErrNotAdmitted, maxNQN, initiator)
 	}
@@ -139,13 +149,7 @@ func (v *Volume) publish(ctx context.Context, host v1alpha1.VolumeAttachment) er
 // setPublished writes status.target.attachment if check agrees with the version
 // it is written to. publishing is held.
 func (v *Volume) setPublished(ctx context.Context, id string, check func(*v1alpha1.Volume) error) error {
-	v.mu.Lock()
-	holder := v.holder
-	v.mu.Unlock()
-	err := v.update(ctx, func(obj *v1alpha1.Volume) error {
-		if holder == "" || obj.Status.Holder != holder {
-			return fmt.Errorf("volume %s is held by %q: %w", v.o.Volume, obj.Status.Holder, ErrSuperseded)
-		}
+	err := v.updateAsHolder(ctx, func(obj *v1alpha1.Volume) error {
 		if err := check(obj); err != nil {
 			return err
 		}
@@ -159,6 +163,19 @@ func (v *Volume) setPublished(ctx context.Context, id string, check func(*v1alph
 	defer v.mu.Unlock()
 	v.publishedLocked(id)
 	return nil
+}
+
+// updateAsHolder is update, for a version in which this process has the epoch.
+func (v *Volume) updateAsHolder(ctx context.Context, edit func(*v1alpha1.Volume) error) error {
+	v.mu.Lock()
+	holder := v.holder
+	v.mu.Unlock()
+	return v.update(ctx, func(obj *v1alpha1.Volume) error {
+		if holder == "" || obj.Status.Holder != holder {
+			return fmt.Errorf("volume %s is held by %q: %w", v.o.Volume, obj.Status.Holder, ErrSuperseded)
+		}
+		return edit(obj)
+	})
 }
 
 func (v *Volume) publishedLocked(id string) {
@@ -175,7 +192,7 @@ func (v *Volume) Changed() <-chan struct{} {
 
 // Settle has recheck ask Admit again about every host that is or is being
 // connected and cut off the refused, and then publishes that only those of the
-// Volume's attachment are left. Call it after each change:
+// Volume's attachment or writers are left. Call it after each change:
 //
 //	for {
 //		changed := v.Changed()
@@ -184,7 +201,7 @@ func (v *Volume) Changed() <-chan struct{} {
 //	}
 func (v *Volume) Settle(ctx context.Context, recheck func(context.Context) error) error {
 	v.mu.Lock()
-	id, publishes := "", v.publishes
+	id, publishes, admissions := "", v.publishes, v.writers.admissions
 	if v.latest != nil && !v.gone {
 		id = attachmentID(v.latest)
 	}
@@ -197,6 +214,9 @@ func (v *Volume) Settle(ctx context.Context, recheck func(context.Context) error
 		return err
 	}
 	defer v.unlockPublishing()
+	if err := v.settleWriters(ctx, admissions); err != nil {
+		return err
+	}
 	v.mu.Lock()
 	done := v.published == id || v.publishes != publishes // a host admitted meanwhile: there is a newer change
 	v.mu.Unlock()

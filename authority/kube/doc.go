@@ -1,7 +1,7 @@
 // Package kube connects a target to its Volume in a cluster: it keeps the
 // volume's record in the Volume's status (volume.Authority), and the reservations
 // of its hosts (target.Keeper), reports what the target sees (target.Reporter),
-// and admits the hosts of the one attachment the Volume names (target.Access).
+// and admits the hosts of the attachment, readers or writers that the Volume names (target.Access).
 //
 // Every write is an update of the status that carries the resourceVersion it was
 // decided on, so it takes effect on exactly the state that was read or not at
@@ -24,6 +24,13 @@
 // This needs one thing of the target: a host that Admit is being asked about is
 // already among those that recheck asks about. Otherwise one could slip in
 // between the two.
+//
+// status.target.writers makes the same promise for each entry of spec.writers:
+//
+//   - Acquiring an epoch writes the unfenced IDs of the same version.
+//   - Admit adds an ID before it admits its host. It never removes one.
+//   - Settle adds the new IDs, for which the CSI controller waits. It removes an ID only after
+//     the recheck, and only if no host of it was admitted since the recheck began.
 //
 // # A record that was edited by hand
 //

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,7 +44,7 @@ func TestAcquire(t *testing.T) {
 		t.Errorf("record %+v", r)
 	}
 	want := v1alpha1.VolumeTarget{Pod: "pod-1", Node: "n0", Attachment: "a1"}
-	if s := f.status(); s.Target != want || s.Holder != "pod-1" || s.Epoch != 1 {
+	if s := f.status(); !reflect.DeepEqual(s.Target, want) || s.Holder != "pod-1" || s.Epoch != 1 {
 		t.Errorf("status %+v", s)
 	}
 }
@@ -309,7 +310,7 @@ func TestSuperseded(t *testing.T) {
 	if err := old.CompareAndSwap(t.Context(), mine, mine); !errors.Is(err, volume.ErrConflict) {
 		t.Errorf("CompareAndSwap: %v", err)
 	}
-	if after := f.status(); after.Target != before.Target || after.Epoch != 2 {
+	if after := f.status(); !reflect.DeepEqual(after.Target, before.Target) || after.Epoch != 2 {
 		t.Errorf("status %+v, was %+v", after, before)
 	}
 }

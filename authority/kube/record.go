@@ -27,7 +27,7 @@ func (v *Volume) Load(ctx context.Context) (volume.Record, error) {
 }
 
 // CompareAndSwap changes the record. With a new epoch it also says, in the same
-// update, who and where its target is and which attachment it admits.
+// update, who and where its target is and which attachment or writers it admits.
 func (v *Volume) CompareAndSwap(ctx context.Context, old, next volume.Record) error {
 	if next.Epoch < old.Epoch {
 		return fmt.Errorf("volume %s: epoch %d cannot follow %d", v.o.Volume, next.Epoch, old.Epoch)
@@ -39,6 +39,7 @@ func (v *Volume) CompareAndSwap(ctx context.Context, old, next volume.Record) er
 	acquires := next.Epoch != old.Epoch
 	v.swapping(old, next)
 	var attachment string
+	var writers []string
 	err := v.update(ctx, func(obj *v1alpha1.Volume) error {
 		now, err := recordOf(obj)
 		if err != nil {
@@ -53,12 +54,12 @@ func (v *Volume) CompareAndSwap(ctx context.Context, old, next volume.Record) er
 		}
 		record(obj, next)
 		if acquires {
-			attachment = attachmentID(obj)
+			attachment, writers = attachmentID(obj), obj.Spec.Writers.Admitted()
 			if obj.Status.Target.Node != v.o.Node {
 				obj.Status.Target.Zone = "" // the operator says it again
 			}
 			obj.Status.Target.Pod, obj.Status.Target.Node = v.o.Pod, v.o.Node
-			obj.Status.Target.Attachment = attachment
+			obj.Status.Target.Attachment, obj.Status.Target.Writers = attachment, writers
 		}
 		return nil
 	})
@@ -70,6 +71,8 @@ func (v *Volume) CompareAndSwap(ctx context.Context, old, next volume.Record) er
 	if acquires {
 		v.holder = next.Holder
 		v.publishedLocked(attachment)
+		clear(v.writers.admittedAt)
+		v.writers.add(writers)
 	}
 	if v.written = nil; next.Holder == v.holder {
 		v.written = []volume.Record{next}

@@ -80,7 +80,7 @@ func afterInterruption(obj *v1alpha1.Volume, hasUndo bool) rollbackStep {
 		return stepMarkWhole
 	case hasUndo && open:
 		return stepUndo
-	case obj.Spec.Attachment != nil: // an earlier release has ended the request, and the host may have written
+	case obj.Spec.Attachment != nil || len(obj.Spec.Writers) > 0: // an earlier release has ended the request, and the host may have written
 		return stepMarkMixedInUse
 	}
 	return stepMarkMixed

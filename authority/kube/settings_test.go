@@ -94,7 +94,7 @@ func TestRefusalIsTold(t *testing.T) {
 	if c == nil || c.Reason != "RecordRefused" || !strings.Contains(c.Message, "epoch 9") || len(f.events) != 1 {
 		t.Errorf("condition %+v, %d events", c, len(f.events))
 	}
-	if after.Target != before.Target || after.Holder != before.Holder {
+	if !reflect.DeepEqual(after.Target, before.Target) || after.Holder != before.Holder {
 		t.Errorf("target %+v, was %+v", after.Target, before.Target)
 	}
 }

@@ -52,7 +52,7 @@ type Volume struct {
 	snapshots snapshotAPI
 	log       *slog.Logger
 
-	publishing chan struct{} // semaphore: changes of the published attachment
+	publishing chan struct{} // semaphore: changes of the published attachment and writers
 	redescribe chan struct{} // capacity 1: the description may have changed
 
 	mu      sync.Mutex
@@ -69,6 +69,7 @@ type Volume struct {
 	written   []volume.Record
 	published string // status.target.attachment, as this holder wrote it
 	publishes uint64 // writes of published so far
+	writers   writerSet
 	lastPull  lastPull
 	// described has the Snapshots for the description, by name; nil before the first list.
 	described map[string]description.Snapshot
@@ -98,7 +99,7 @@ func newVolume(o Options, a api) *Volume {
 	return &Volume{
 		o: o, api: a, log: log.With("volume", o.Volume),
 		publishing: make(chan struct{}, 1), redescribe: make(chan struct{}, 1),
-		changed: make(chan struct{}), reconfigured: make(chan struct{}),
+		changed: make(chan struct{}), reconfigured: make(chan struct{}), writers: writerSet{admittedAt: map[string]uint64{}},
 	}
 }
 
@@ -188,7 +189,7 @@ func (v *Volume) observe(obj *v1alpha1.Volume) error {
 	v.latest = obj.DeepCopy()
 	if before == nil || attachmentID(before) != attachmentID(obj) || !slices.Equal(before.Spec.Initiators, obj.Spec.Initiators) ||
 		!slices.Equal(before.Spec.Readers, obj.Spec.Readers) || before.RollingBack() != obj.RollingBack() ||
-		before.NotWholeReason() != obj.NotWholeReason() || before.Fenced() != obj.Fenced() {
+		before.NotWholeReason() != obj.NotWholeReason() || before.Fenced() != obj.Fenced() || writersDiffer(before, obj) {
 		v.tellLocked()
 	}
 	v.tellSettingsLocked(before, obj)

@@ -19,17 +19,17 @@ func (c *cluster) attachDetach() {
 	for name, n := range c.nodes {
 		c.inUse[name] = slices.Clone(n.Status.VolumesInUse)
 	}
-	wanted := map[string]string{}
+	var wanted [][2]string // volume and node
 	for _, p := range c.pods {
 		for _, v := range volumesOf(p) {
 			if p.Spec.NodeName != "" {
-				wanted[v] = p.Spec.NodeName
+				wanted = append(wanted, [2]string{v, p.Spec.NodeName})
 			}
 		}
 	}
 	for _, a := range c.attached {
 		volume, node := *a.Spec.Source.PersistentVolumeName, a.Spec.NodeName
-		if wanted[volume] == node || a.DeletionTimestamp != nil {
+		if slices.Contains(wanted, [2]string{volume, node}) || a.DeletionTimestamp != nil {
 			delete(c.asked, a.UID)
 			continue
 		}
@@ -41,8 +41,8 @@ func (c *cluster) attachDetach() {
 			a.DeletionTimestamp = &metav1.Time{Time: c.now}
 		}
 	}
-	for volume, node := range wanted {
-		if c.attachment(volume) == nil && c.nodes[node] != nil {
+	for _, w := range wanted {
+		if volume, node := w[0], w[1]; c.attachment(volume, node) == nil && c.nodes[node] != nil {
 			a := attachment(v1alpha1.DriverName, volume, node)
 			a.UID = c.id()
 			c.attached = append(c.attached, &a)
@@ -55,6 +55,9 @@ func (c *cluster) attachDetach() {
 func (c *cluster) driver() {
 	c.attached = slices.DeleteFunc(c.attached, func(a *storagev1.VolumeAttachment) bool {
 		v := c.volume(*a.Spec.Source.PersistentVolumeName)
+		if v.Name == manyWriters {
+			return c.publishWriter(v, a)
+		}
 		if a.DeletionTimestamp != nil {
 			if at := v.Spec.Attachment; at == nil || at.Node == a.Spec.NodeName {
 				v.Spec.Attachment, v.Annotations = nil, nil
@@ -94,7 +97,8 @@ func (c *cluster) serve() {
 				if mine.admits = ""; v.Spec.Attachment != nil {
 					mine.admits = v.Spec.Attachment.ID
 				}
-				v.Status.Target = v1alpha1.VolumeTarget{Node: m.name, Attachment: mine.admits}
+				mine.writers = v.Spec.Writers.Admitted()
+				v.Status.Target = v1alpha1.VolumeTarget{Node: m.name, Attachment: mine.admits, Writers: mine.writers}
 			}
 		}
 	}
@@ -133,7 +137,10 @@ func (c *cluster) writes(m *machine, volume string) bool {
 			newest = s
 		}
 	}
-	return newest != nil && m.mounted[volume] != "" && newest.admits == m.mounted[volume] && c.reach(m, newest.at) && c.enough(newest.at, c.volume(volume))
+	if newest == nil || newest.epoch != c.volume(volume).Status.Epoch {
+		return false // the replicas keep the epoch of a target that has ended
+	}
+	return m.mounted[volume] != "" && newest.admitsID(m.mounted[volume]) && c.reach(m, newest.at) && c.enough(newest.at, c.volume(volume))
 }
 
 func (c *cluster) fail(format string, args ...any) {
@@ -145,8 +152,12 @@ func (c *cluster) writers() {
 	for _, v := range c.volumes {
 		n := 0
 		for _, m := range c.machines {
-			if c.writes(m, v.Name) {
+			switch {
+			case !c.writes(m, v.Name):
+			case v.Name != manyWriters:
 				n++
+			case c.replaced[m.mounted[v.Name]]:
+				c.fail("%s writes to %s after its pod was replaced", m.name, v.Name)
 			}
 		}
 		if n > 1 {
@@ -159,7 +170,7 @@ func (c *cluster) writers() {
 func (c *cluster) operate() {
 	for _, m := range c.machines {
 		n := c.nodes[m.name]
-		if n != nil && isReady(n) && !slices.ContainsFunc(c.volumes, func(v *v1alpha1.Volume) bool { return len(v.Annotations) > 0 }) {
+		if n != nil && isReady(n) && !slices.ContainsFunc(c.volumes, func(v *v1alpha1.Volume) bool { return wasWithdrawnFrom(m.name)(*v) }) {
 			continue
 		}
 		s := c.gatherState(m.name)
@@ -210,6 +221,7 @@ func (c *cluster) judge(m *machine, plan Plan) {
 			c.fail("pod %s is started twice, and not all it can write to is Cask's", p.Name)
 		}
 		for _, v := range volumesOf(p) {
+			c.checkRevoked(m, v, plan)
 			if c.writes(m, v) {
 				c.fail("pod %s is started twice, and %s is not fenced", p.Name, v)
 			}
@@ -237,6 +249,12 @@ func (c *cluster) app(name string) *corev1.Pod {
 func (c *cluster) apply(s *State, plan Plan) {
 	for _, w := range plan.Withdraw {
 		_ = w.apply(c.volume(w.Volume.Name))
+	}
+	for _, h := range plan.Hosts {
+		_ = h.apply(c.volume(h.Volume.Name))
+	}
+	for _, a := range plan.Reattach {
+		c.attachment(a.Volume.Name, s.Node.Name).DeletionTimestamp = &metav1.Time{Time: c.now}
 	}
 	for _, v := range plan.Restore {
 		_ = restoreAttachment(c.volume(v.Name))

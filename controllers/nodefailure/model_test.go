@@ -42,10 +42,11 @@ func (m *machine) online() bool { return m.on && !m.cut && !m.alone }
 
 // server is a target's process.
 type server struct {
-	volume string
-	at     *machine
-	epoch  int64
-	admits string
+	volume  string
+	at      *machine
+	epoch   int64
+	admits  string
+	writers []string
 }
 
 // cluster is a model of Kubernetes' controllers around one operator. A step is a second.
@@ -68,8 +69,9 @@ type cluster struct {
 	since      map[types.UID]time.Time // pods as they are, for what takes time
 	memory     memory
 	recalled   map[string]time.Time
-	blind      func(*State) // what the operator does not see
-	broken     []string     // invariants that did not hold
+	blind      func(*State)    // what the operator does not see
+	replaced   map[string]bool // IDs of writers whose pods the operator has deleted
+	broken     []string        // invariants that did not hold
 }
 
 func newCluster(seed uint64, nodes, apps int) *cluster {
@@ -173,6 +175,7 @@ func (c *cluster) kubelet(m *machine) {
 		n.Status.Conditions[0] = corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Time{Time: c.now}}
 		n.Spec.Taints = nil
 	}
+	c.endFailedWriters(m)
 	for uid, p := range m.runs {
 		if !slices.Contains(c.pods, p) || p.DeletionTimestamp != nil {
 			delete(m.runs, uid)
@@ -210,8 +213,9 @@ func (c *cluster) unused(m *machine, volume string) bool {
 // mount reports whether all that the pod needs is there.
 func (c *cluster) mount(m *machine, p *corev1.Pod) bool {
 	for _, name := range volumesOf(p) {
-		a, v := c.attachment(name), c.volume(name)
-		if a == nil || a.Spec.NodeName != m.name || !a.Status.Attached || v.Spec.Attachment == nil {
+		a, id := c.attachment(name, m.name), c.admittedID(name, m.name)
+		stale := name == manyWriters && m.mounted[name] != "" && m.mounted[name] != id
+		if a == nil || a.Spec.NodeName != m.name || !a.Status.Attached || id == "" || stale {
 			c.since[p.UID] = c.now
 			return false
 		}
@@ -220,13 +224,16 @@ func (c *cluster) mount(m *machine, p *corev1.Pod) bool {
 		return false
 	}
 	for _, name := range volumesOf(p) {
-		m.mounted[name] = c.volume(name).Spec.Attachment.ID
+		m.mounted[name] = c.admittedID(name, m.name)
 	}
 	return true
 }
 
-func (c *cluster) attachment(volume string) *storagev1.VolumeAttachment {
-	i := slices.IndexFunc(c.attached, func(a *storagev1.VolumeAttachment) bool { return *a.Spec.Source.PersistentVolumeName == volume })
+// attachment is the one that a node has, or must wait for.
+func (c *cluster) attachment(volume, node string) *storagev1.VolumeAttachment {
+	i := slices.IndexFunc(c.attached, func(a *storagev1.VolumeAttachment) bool {
+		return *a.Spec.Source.PersistentVolumeName == volume && (volume != manyWriters || a.Spec.NodeName == node)
+	})
 	if i < 0 {
 		return nil
 	}

@@ -193,18 +193,22 @@ func localResize(b *background) *cobra.Command {
 }
 
 func localAttach(b *background) *cobra.Command {
-	return &cobra.Command{Use: "attach", Short: "Attach the volume as a block device", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	var shared string
+	c := &cobra.Command{Use: "attach", Short: "Attach the volume as a block device", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		o, err := b.start("serve-attach")
 		if err != nil {
 			return err
 		}
-		dev, err := local.Attach(c.Context(), o)
+		o.Args = append(o.Args, "--shared="+shared)
+		dev, err := local.AttachShared(c.Context(), o, shared)
 		if err != nil {
 			return err
 		}
 		_, err = fmt.Fprintln(c.OutOrStdout(), dev)
 		return err
 	}}
+	c.Flags().StringVar(&shared, "shared", "", "attach as one of several hosts that write, with this name; each name gets its own device")
+	return c
 }
 
 func localDetach(b *background) *cobra.Command {
@@ -226,15 +230,18 @@ func localSupervise(b *background) *cobra.Command {
 }
 
 func localServe(b *background) *cobra.Command {
-	return &cobra.Command{Use: "serve-attach", Hidden: true, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	var shared string
+	c := &cobra.Command{Use: "serve-attach", Hidden: true, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		gotune.SetTimerSlack(gotune.GoSlack)
 		o, err := b.start(localHelper(b).Use)
 		if err != nil {
 			return err
 		}
 		go gotune.FitProcs(c.Context(), gotune.CPU) // ends with the command
-		return local.AttachServer{Dir: b.dir, Helper: append([]string{o.Exe}, o.Args...)}.Run(c.Context())
+		return local.AttachServer{Dir: b.dir, Helper: append([]string{o.Exe}, o.Args...), Shared: shared}.Run(c.Context())
 	}}
+	c.Flags().StringVar(&shared, "shared", "", "name of the host, if several write")
+	return c
 }
 
 func localHelper(*background) *cobra.Command {

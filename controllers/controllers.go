@@ -29,6 +29,7 @@ import (
 	"github.com/cask-storage/cask/controllers/internal/replication"
 	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/controllers/internal/scheme"
+	"github.com/cask-storage/cask/controllers/internal/share"
 	"github.com/cask-storage/cask/controllers/internal/verify"
 	"github.com/cask-storage/cask/controllers/nodefailure"
 	"github.com/cask-storage/cask/controllers/snapshot"
@@ -92,6 +93,7 @@ func Setup(mgr ctrl.Manager, o Options) error {
 		&replication.Reconciler{Client: c, API: api, Events: events, Settings: o.Settings},
 		verify.Setup{Movers: movers.Client{Client: c, API: api, Settings: o.Settings}, Events: events},
 		&drill.Reconciler{Client: c, API: api, Events: events, Movers: movers.Client{Client: c, API: api, Settings: o.Settings}},
+		&share.Reconciler{Client: c, API: api, Events: events, Settings: o.Settings},
 		&balance.Reconciler{Client: c, API: api},
 		&accounts.Reconciler{Client: c},
 		&binding.Reconciler{Client: c},

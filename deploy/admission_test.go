@@ -35,6 +35,9 @@ var holders = map[string]struct{ account, pod, node string }{
 	"target of a-ctrl":    {"cask-target", "a-ctrl-ctrl-5d8f7c9b6d-", "ready"},
 	"target of longest":   {"cask-target", longestVolume + "-ctrl-5d8f7c9b6d-", "ready"},
 	"terminating":         {"cask-target", "b-ctrl-5d8f7c9b6d-", "lost"},
+	"share of a":          {"cask-share", "a-share-5d8f7c9b6d-", "ready"},
+	"share of longest":    {"cask-share", longestVolume + "-share-5d8f7c9b6d-", "ready"},
+	"unbound share":       {"cask-share", "", ""},
 	"unbound target":      {"cask-target", "", ""},
 	"ioc":                 {"cask-ioc", "ioc-p-", "ready"},
 	"ioc without node":    {"cask-ioc", "ioc-p-", ""},
@@ -62,7 +65,7 @@ type confinedCluster struct {
 // TestAdmission sends each write of admission_writes_test.go to a real API server, with a real token.
 func TestAdmission(t *testing.T) {
 	c := startConfinedCluster(t)
-	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, standbyWrites, claimWrites, drillWrites) {
+	for _, w := range slices.Concat(targetWrites, nodeWrites, reportWrites, operatorWrites, controllerWrites, standbyWrites, claimWrites, drillWrites, shareWrites) {
 		err := c.send(t, w)
 		switch {
 		case w.refusal == allowed && err != nil:
@@ -190,6 +193,7 @@ func (c *confinedCluster) awaitPolicies(t *testing.T) {
 	t.Helper()
 	for _, w := range []write{
 		{"target of a", "update Volume/b status", `{status: {epoch: 9}}`, "cask-confine-targets"},
+		{"share of a", "update Volume/b status", `{status: {epoch: 9}}`, "cask-confine-shares"},
 		{"ioc", "patch Volume/b status", `{status: {epoch: 9}}`, "cask-confine-nodes"},
 		{"ioc", "patch Event/report-of-lost", `{count: 2}`, "cask-confine-reports"},
 		{"operator", "delete Node/ready", "", "cask-confine-operator"},

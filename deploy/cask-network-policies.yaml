@@ -54,6 +54,33 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   labels:
+    app.kubernetes.io/component: cask-shares
+    app.kubernetes.io/name: cask
+  name: cask-shares
+  namespace: cask-system
+spec:
+  ingress:
+  - ports:
+    - port: 4503
+      protocol: TCP
+  - ports:
+    - port: 2049
+      protocol: TCP
+    - port: 445
+      protocol: TCP
+  podSelector:
+    matchExpressions:
+    - key: cask.storage/role
+      operator: In
+      values:
+      - share
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
     app.kubernetes.io/component: cask-snapshots
     app.kubernetes.io/name: cask
   name: cask-snapshots

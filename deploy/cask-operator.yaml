@@ -4155,6 +4155,15 @@ metadata:
   name: cask-mover
   namespace: cask-system
 ---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-share
+    app.kubernetes.io/name: cask
+  name: cask-share
+  namespace: cask-system
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -4344,6 +4353,7 @@ rules:
   resources:
   - volumeattachments
   verbs:
+  - delete
   - get
   - list
   - watch
@@ -4409,6 +4419,30 @@ rules:
   - events
   verbs:
   - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-share
+    app.kubernetes.io/name: cask
+  name: cask-share
+rules:
+- apiGroups:
+  - cask.storage
+  resources:
+  - volumes
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cask.storage
+  resources:
+  - volumes/status
+  verbs:
+  - update
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -4661,6 +4695,22 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: cask-ioc
+  namespace: cask-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-share
+    app.kubernetes.io/name: cask
+  name: cask-share
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: cask-share
+subjects:
+- kind: ServiceAccount
+  name: cask-share
   namespace: cask-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -4938,13 +4988,13 @@ spec:
   - expression: variables.resource != 'volumes' || ['nextReplica'].all(f, variables.status[?f].orValue(dyn(''))
       == variables.oldStatus[?f].orValue(dyn('')) || [variables.status[?f].orValue(dyn('')),
       variables.oldStatus[?f].orValue(dyn(''))].all(value, value in variables.empty))
-      && ['provisioning', 'sleep', 'locality', 'move'].filter(f, f in variables.status).all(f,
+      && ['provisioning', 'sleep', 'locality', 'move', 'share'].filter(f, f in variables.status).all(f,
       variables.status[?f].orValue(dyn('')) == variables.oldStatus[?f].orValue(dyn(''))
       || [variables.status[?f].orValue(dyn('')), variables.oldStatus[?f].orValue(dyn(''))].all(value,
       value in variables.empty)) && variables.status.?target.?address.orValue('')
       == variables.oldStatus.?target.?address.orValue('')
     message: a target may not write status.nextReplica, status.provisioning, status.sleep,
-      status.locality, status.move or status.target.address
+      status.locality, status.move, status.share or status.target.address
     reason: Forbidden
   - expression: '!has(variables.status.repair) || [''request'', ''from'', ''oldCopiesFrom'',
       ''dryRun''].filter(f, f in variables.status.repair).all(f, variables.status.repair[?f].orValue(dyn(''''))
@@ -5005,8 +5055,73 @@ spec:
     name: oldReplicas
   - expression: '[''Placed'', ''PodsReady'', ''SecretReady'', ''PeersAuthenticated'',
       ''Updated'', ''Deleting'', ''Drainable'', ''Restored'', ''ExtentsListed'', ''Reachable'',
-      ''Growable'']'
+      ''Growable'', ''ShareReady'']'
     name: operatorConditions
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-shares
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in ['system:serviceaccount:cask-system:cask-share']
+    name: account
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - cask.storage
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - volumes/status
+  validations:
+  - expression: variables.pod.contains('-share-') && variables.pod.substring(0, variables.pod.lastIndexOf('-share-'))
+      == request.name
+    messageExpression: '''only the share of volume '' + request.name + '' may write
+      this status, and the token is '' + (variables.pod == '''' ? ''not bound to a
+      pod'' : ''that of pod '' + variables.pod)'
+    reason: Forbidden
+  - expression: '[''address''].all(f, variables.status.?share.orValue({})[?f].orValue(dyn(''''))
+      == variables.oldStatus.?share.orValue({})[?f].orValue(dyn('''')) || [variables.status.?share.orValue({})[?f].orValue(dyn('''')),
+      variables.oldStatus.?share.orValue({})[?f].orValue(dyn(''''))].all(value, value
+      in variables.empty)) && variables.others.all(pair, pair[0] == pair[1] || pair.all(part,
+      part in variables.empty) || pair.all(part, type(part) == map) && (pair[0].map(f,
+      f) + pair[1].map(f, f)).filter(f, !(f in [''''])).all(f, pair[0][?f].orValue(dyn(''''))
+      == pair[1][?f].orValue(dyn('''')) || [pair[0][?f].orValue(dyn('''')), pair[1][?f].orValue(dyn(''''))].all(value,
+      value in variables.empty))) && variables.replicas.map(r, r.id) == variables.oldReplicas.map(r,
+      r.id) && variables.replicas.all(r, variables.oldReplicas.all(old, r.id != old.id
+      || r == old || (r.map(f, f) + old.map(f, f)).filter(f, !(f in [''id''])).all(f,
+      r[?f].orValue(dyn('''')) == old[?f].orValue(dyn('''')) || [r[?f].orValue(dyn('''')),
+      old[?f].orValue(dyn(''''))].all(value, value in variables.empty)))) && variables.status.?conditions.orValue([]).map(c,
+      [c.type, c.status, c.reason, c.message]) == variables.oldStatus.?conditions.orValue([]).map(c,
+      [c.type, c.status, c.reason, c.message])'
+    message: a share may write only pod, node and clients in status.share
+    reason: Forbidden
+  variables:
+  - expression: request.resource.resource
+    name: resource
+  - expression: dyn(object).?status.orValue({})
+    name: status
+  - expression: dyn(oldObject).?status.orValue({})
+    name: oldStatus
+  - expression: '[dyn(''''), dyn(0), dyn(false), dyn([]), dyn({})]'
+    name: empty
+  - expression: request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([''])[0]
+    name: pod
+  - expression: variables.status.?replicas.orValue([])
+    name: replicas
+  - expression: variables.oldStatus.?replicas.orValue([])
+    name: oldReplicas
+  - expression: (variables.status.map(f, f) + variables.oldStatus.map(f, f)).filter(f,
+      !(f in ['share', 'replicas', 'conditions'])).map(f, [variables.status[?f].orValue(dyn({})),
+      variables.oldStatus[?f].orValue(dyn({}))])
+    name: others
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -5176,6 +5291,14 @@ spec:
       resources:
       - pods/status
     - apiGroups:
+      - storage.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resources:
+      - volumeattachments
+    - apiGroups:
       - snapshot.storage.k8s.io
       apiVersions:
       - '*'
@@ -5244,7 +5367,11 @@ spec:
       variables.oldMetadata[?f].orValue(dyn(''))].all(value, value in variables.empty))
     message: the operator may only mark a pod as Failed
     reason: Forbidden
-  - expression: variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
+  - expression: variables.resource != 'volumeattachments' || variables.oldSpec.attacher
+      == 'csi.cask.storage'
+    message: the operator may delete only the VolumeAttachments of the driver csi.cask.storage
+    reason: Forbidden
+  - expression: variables.resource in ['nodes', 'pods', 'volumeattachments'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue()
       || request.operation == 'CREATE' && variables.subject.metadata.?labels[?'cask.storage/replication'].hasValue()
     message: the operator may create and delete only the snapshots of ProtectionPolicies,
       which have the label cask.storage/policy, and create those of Replications
@@ -5310,11 +5437,11 @@ spec:
       - persistentvolumeclaims
   validations:
   - expression: request.operation != 'CREATE' || string(variables.claim.metadata.?labels[?'cask.storage/drill'].orValue(''))
-      in ['claim', 'alias'] || 'cask.storage/standby-of' in variables.annotations
+      in ['claim', 'alias'] || variables.ofShare || 'cask.storage/standby-of' in variables.annotations
       && !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in
       variables.claim.spec)
     message: the operator may create only the empty claims of a standby, and those
-      of drills
+      of drills and shares
     reason: Forbidden
   - expression: '!variables.expands || variables.old.metadata.?annotations[?''volume.kubernetes.io/storage-provisioner''].orValue('''')
       == ''csi.cask.storage'' || variables.old.metadata.?annotations[?''cask.storage/grow-to''].hasValue()'
@@ -5369,6 +5496,10 @@ spec:
       && variables.annotations.all(k, k == variables.selectedNode || variables.oldAnnotations[?k]
       == variables.annotations[?k]) && variables.oldAnnotations.all(k, k in variables.annotations)
     name: selectsNode
+  - expression: variables.claim.metadata.?labels[?'cask.storage/role'].orValue('')
+      == 'share' && request.name == string(variables.claim.metadata.labels[?'cask.storage/volume'].orValue(''))
+      + '-share'
+    name: ofShare
   - expression: request.operation == 'UPDATE' && !variables.selectsNode
     name: expands
 ---
@@ -5415,21 +5546,39 @@ spec:
       resources:
       - jobs
   validations:
+  - expression: '!variables.ofShare || variables.resource != ''persistentvolumeclaims''
+      || request.namespace == ''cask-system'' && variables.subject.spec.?volumeName.orValue('''')
+      == request.name'
+    message: the claim of a share must be in Cask's namespace, and name the share's
+      PersistentVolume
+    reason: Forbidden
+  - expression: '!variables.ofShare || variables.resource != ''persistentvolumes''
+      || variables.subject.spec.?csi.?driver.orValue('''') == ''csi.cask.storage''
+      && variables.subject.spec.csi.volumeHandle == string(variables.subject.metadata.labels[''cask.storage/volume''])
+      + ''.xfs'' && variables.subject.spec.persistentVolumeReclaimPolicy == ''Retain''
+      && (request.operation == ''DELETE'' || variables.subject.spec.?claimRef[?''namespace''].orValue('''')
+      == ''cask-system'' && variables.subject.spec.claimRef.?name.orValue('''') ==
+      request.name)'
+    message: the PersistentVolume of a share must be the retained disk of its Volume,
+      reserved for the share's claim
+    reason: Forbidden
   - expression: variables.resource != 'jobs' || variables.role == 'job' && variables.hasOwnName
     message: the operator may create and delete only the Jobs of drills
     reason: Forbidden
-  - expression: variables.resource != 'persistentvolumeclaims' || variables.role ==
-      '' && request.operation == 'CREATE' || variables.role == 'claim' && request.name.contains('-drill-')
-      && (request.operation == 'DELETE' || !has(variables.subject.spec.volumeName)
-      && variables.subject.spec.?dataSource.?kind.orValue('') == 'VolumeSnapshot')
-      || variables.role == 'alias' && variables.hasOwnName && request.namespace ==
-      'cask-system' && variables.subject.spec.?volumeName.orValue('') == request.name
+  - expression: variables.resource != 'persistentvolumeclaims' || variables.ofShare
+      || variables.role == '' && request.operation == 'CREATE' || variables.role ==
+      'claim' && request.name.contains('-drill-') && (request.operation == 'DELETE'
+      || !has(variables.subject.spec.volumeName) && variables.subject.spec.?dataSource.?kind.orValue('')
+      == 'VolumeSnapshot') || variables.role == 'alias' && variables.hasOwnName &&
+      request.namespace == 'cask-system' && variables.subject.spec.?volumeName.orValue('')
+      == request.name
     message: the operator may delete only the temporary claims of drills, and create
       those only as a restore or an alias
     reason: Forbidden
   - expression: variables.resource != 'persistentvolumes' || request.operation ==
-      'UPDATE' || variables.role == 'alias' && variables.hasOwnName && variables.subject.spec.?csi.?driver.orValue('')
-      == 'csi.cask.storage' && (request.operation == 'DELETE' || variables.subject.spec.persistentVolumeReclaimPolicy
+      'UPDATE' || variables.ofShare || variables.role == 'alias' && variables.hasOwnName
+      && variables.subject.spec.?csi.?driver.orValue('') == 'csi.cask.storage' &&
+      (request.operation == 'DELETE' || variables.subject.spec.persistentVolumeReclaimPolicy
       == 'Retain' && variables.subject.spec.?claimRef[?'namespace'].orValue('') ==
       'cask-system')
     message: the operator may create and delete only the PersistentVolumes with which
@@ -5463,6 +5612,10 @@ spec:
     name: role
   - expression: request.name.startsWith('cask-drill-')
     name: hasOwnName
+  - expression: request.operation != 'UPDATE' && variables.subject.metadata.?labels[?'cask.storage/role'].orValue('')
+      == 'share' && request.name == string(variables.subject.metadata.labels[?'cask.storage/volume'].orValue(''))
+      + '-share'
+    name: ofShare
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -5617,8 +5770,9 @@ spec:
       resources:
       - volumes
   validations:
-  - expression: '!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment
-      == dyn(oldObject).spec.?attachment'
+  - expression: (!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment
+      == dyn(oldObject).spec.?attachment) && ['writers', 'clients'].all(f, dyn(object).spec[?f].orValue([]).all(host,
+      host in dyn(oldObject).spec[?f].orValue([]) || has(host.fence)))
     message: the volume is withheld by a Replication, and may be half written; run
       kubectl cask promote with a release that has replication
     reason: Forbidden
@@ -5632,6 +5786,18 @@ metadata:
   name: cask-confine-targets
 spec:
   policyName: cask-confine-targets
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: cask-confine
+    app.kubernetes.io/name: cask
+  name: cask-confine-shares
+spec:
+  policyName: cask-confine-shares
   validationActions:
   - Deny
 ---
@@ -5820,6 +5986,9 @@ subjects:
   namespace: cask-system
 - kind: ServiceAccount
   name: cask-replica
+  namespace: cask-system
+- kind: ServiceAccount
+  name: cask-share
   namespace: cask-system
 ---
 apiVersion: scheduling.k8s.io/v1

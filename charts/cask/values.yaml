@@ -1,7 +1,7 @@
 # Default values of the Cask chart. README.md has a table of them.
 
 # The image of the operator is <imagePrefix>operator:<imageTag>. The others are csi,
-# target, replica, ioc and mover. An empty tag means the appVersion of the chart.
+# target, replica, ioc, mover, nfs and smb. An empty tag means the appVersion of the chart.
 imagePrefix: localhost/cask-
 imageTag: ""
 
@@ -13,6 +13,8 @@ images:
   replica: ""
   ioc: ""
   mover: ""
+  nfs: ""
+  smb: ""
 
 # The CSI sidecars of Kubernetes.
 provisionerImage: localhost/csi-provisioner:dev
@@ -136,6 +138,8 @@ resources:
   ioc: {} # requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}
   # The pods that move data to and from a BackupStore.
   mover: {} # requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 512Mi}
+  # Each server (NFS, SMB) in the pod of a ReadWriteMany file system.
+  share: {} # requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 1Gi}
 
 # Labels of all objects and pods of this chart. The labels app.kubernetes.io/name and
 # app.kubernetes.io/component cannot change.
@@ -186,6 +190,11 @@ groupSnapshots:
 # locality strict. A cluster autoscaler may then add no node for a pod with a new claim.
 storageCapacity:
   enabled: false
+
+# A StorageProfile of KubeVirt's CDI for each StorageClass of this chart, so that the disks of
+# virtual machines are ReadWriteMany: true, false, or auto if the cluster has that API.
+kubevirt:
+  storageProfiles: auto
 
 # The sidecar that tells backup programs which blocks have changed. It runs when it has an
 # image of external-snapshot-metadata, and a Secret of type kubernetes.io/tls for its Service.

@@ -18,6 +18,8 @@ func images(f *flag.FlagSet, i *controllers.Images) {
 	f.StringVar(&i.IOC, "ioc-image", "", "image of IO containers, with a tag or a digest (default <prefix>ioc:<tag>)")
 	f.StringVar(&i.Mover, "mover-image", "", "image of movers, with a tag or a digest (default <prefix>mover:<tag>)")
 	f.StringVar(&i.CSI, "csi-image", "", "image with which drills check file systems, with a tag or a digest (default <prefix>csi:<tag>)")
+	f.StringVar(&i.NFS, "nfs-image", "", "image of the NFS server of shares, with a tag or a digest (default <prefix>nfs:<tag>)")
+	f.StringVar(&i.SMB, "smb-image", "", "image of the SMB server of shares, with a tag or a digest (default <prefix>smb:<tag>)")
 	f.Func("image-pull-policy", "Always, IfNotPresent or Never, for the pods that the operator creates (default: Kubernetes decides)", func(text string) error {
 		i.PullPolicy = corev1.PullPolicy(text)
 		switch i.PullPolicy {

@@ -13,7 +13,7 @@ func checkLimits(s controllers.Settings, out io.Writer) error {
 	for _, of := range []struct {
 		name   string
 		limits controllers.Limits
-	}{{"replica", s.ReplicaLimits}, {"target", s.TargetLimits}, {"ioc", s.IOCLimits}, {"mover", s.MoverLimits}} {
+	}{{"replica", s.ReplicaLimits}, {"target", s.TargetLimits}, {"ioc", s.IOCLimits}, {"mover", s.MoverLimits}, {"share", s.ShareLimits}} {
 		request, limit := of.limits.Memory, of.limits.MemoryLimit
 		if request.Cmp(limit) > 0 {
 			err := fmt.Errorf("--%s-memory %s is more than --%s-memory-limit %s: raise the limit, or request less", of.name, request.String(), of.name, limit.String())

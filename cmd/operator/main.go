@@ -85,6 +85,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	limits(f, "target", &o.settings.TargetLimits)
 	limits(f, "ioc", &o.settings.IOCLimits)
 	limits(f, "mover", &o.settings.MoverLimits)
+	limits(f, "share", &o.settings.ShareLimits)
 	f.Func("backups-at-once", "how many movers may upload or maintain backups at the same time (default 4)", o.setBackupsAtOnce)
 	if err := f.Parse(args); err != nil {
 		return o, err

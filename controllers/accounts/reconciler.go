@@ -3,6 +3,7 @@ package accounts
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,7 +26,7 @@ type Reconciler struct{ Client client.Client }
 // SetupWithManager registers the reconciler.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	ours := predicate.NewPredicateFuncs(func(o client.Object) bool {
-		return o.GetName() == resources.ServiceAccountTarget || o.GetName() == resources.ServiceAccountIOC
+		return slices.Contains([]string{resources.ServiceAccountTarget, resources.ServiceAccountIOC, resources.ServiceAccountShare}, o.GetName())
 	})
 	return ctrl.NewControllerManagedBy(mgr).Named("accounts").For(&corev1.ServiceAccount{}).WithEventFilter(ours).Complete(r)
 }

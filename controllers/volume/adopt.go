@@ -210,6 +210,8 @@ func (a adoption) clearOldUse() bool {
 		next.Spec.Attachment = nil
 	}
 	next.Spec.Readers = slices.DeleteFunc(next.Spec.Readers, unknown)
+	next.Spec.Writers = slices.DeleteFunc(next.Spec.Writers, func(h v1alpha1.VolumeHost) bool { return unknown(h.VolumeAttachment) })
+	next.Spec.Clients = slices.DeleteFunc(next.Spec.Clients, func(h v1alpha1.VolumeHost) bool { return !slices.Contains(a.Past.mounted, h.Node) })
 	delete(next.Annotations, v1alpha1.AnnotationUnused)
 	delete(next.Annotations, v1alpha1.AnnotationFenced)
 	if equality.Semantic.DeepEqual(next, a.Volume) {

@@ -58,9 +58,9 @@ func (p *pass) refuseDeletion() (reason, message string) {
 	case p.Uninstalling:
 		return "Uninstalling", fmt.Sprintf(
 			"volume %s is kept: its CustomResourceDefinition is being deleted, and uninstalling does not delete data", name)
-	case len(p.Volume.Attachments()) > 0:
+	case len(p.Volume.Users()) > 0:
 		return "Attached", fmt.Sprintf(
-			"volume %s is kept: it is attached to node %s; delete the pod that uses it, then its PersistentVolumeClaim", name, p.Volume.Attachments()[0].Node)
+			"volume %s is kept: it is attached to node %s; delete the pod that uses it, then its PersistentVolumeClaim", name, p.Volume.Users()[0].Node)
 	}
 	if p.PV != nil {
 		if reason, message = whyPVKeepsData(p.PV); reason != "" {

@@ -105,7 +105,7 @@ func (p *pass) reconcileNodeKeys() {
 // recordGivenKeys keeps in the status which keys an attachment has got, for as long as it exists.
 // It returns their digest, or nothing.
 func (p *pass) recordGivenKeys() string {
-	all := p.Volume.Attachments()
+	all := slices.Concat(p.Volume.Spec.Clients.Attachments(), p.Volume.Attachments())
 	id, digest, _ := strings.Cut(p.want.Target.Keys, ":")
 	_, withdrawn := p.Volume.Annotations[v1alpha1.AnnotationFenced]
 	switch {
@@ -127,7 +127,7 @@ func (p *pass) findKeyHolder() string {
 	if !started && p.want.Target.Keys == "" {
 		return "" // there have never been any
 	}
-	if all := p.Volume.Attachments(); len(all) > 0 {
+	if all := p.Volume.Users(); len(all) > 0 {
 		return "node " + all[0].Node
 	}
 	if _, withdrawn := p.Volume.Annotations[v1alpha1.AnnotationFenced]; withdrawn {

@@ -190,8 +190,9 @@ func (r guardReconciler) readState(ctx context.Context, from client.Reader, name
 		g.budgets[budgets.Items[i].Name] = &budgets.Items[i]
 	}
 	for _, pod := range pods.Items {
-		volume := pod.Labels[v1alpha1.LabelVolume]
-		g.pods[volume] = append(g.pods[volume], pod)
+		for _, volume := range volumeOfLabels(&pod) {
+			g.pods[volume] = append(g.pods[volume], pod)
+		}
 	}
 	return g, nil
 }

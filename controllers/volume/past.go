@@ -2,8 +2,7 @@ package volume
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/rules/bin"
 )
 
@@ -30,6 +30,8 @@ type Past struct {
 	Bound bool
 	// Attached lists the nodes of the spec to which Kubernetes has attached the volume.
 	Attached []string
+
+	mounted []string // the same for the clients of a share
 }
 
 // claimUID returns the UID of the claim that the provisioner named a Volume after.
@@ -61,15 +63,31 @@ func (g gatherer) readPast(ctx context.Context, s *State) error {
 	if !s.Past.Pending && !provisioning(v) {
 		s.Past.Uncertain, s.Past.Evidence = true, s.findEvidence()
 	}
-	for _, a := range v.Attachments() {
+	var errs [2]error
+	s.Past.Attached, errs[0] = g.listAttachedNodes(ctx, blockHandle(v), v.Attachments())
+	s.Past.mounted, errs[1] = g.listAttachedNodes(ctx, v.Name, v.Spec.Clients.Attachments())
+	return errors.Join(errs[:]...)
+}
+
+// listAttachedNodes returns the nodes of those attachments that have a VolumeAttachment.
+func (g gatherer) listAttachedNodes(ctx context.Context, handle string, all []v1alpha1.VolumeAttachment) (nodes []string, err error) {
+	for _, a := range all {
 		var va storagev1.VolumeAttachment
-		if err := g.api.Get(ctx, attachmentKey(v.Name, a.Node), &va); err == nil {
-			s.Past.Attached = append(s.Past.Attached, a.Node)
+		if err := g.api.Get(ctx, attachmentKey(handle, a.Node), &va); err == nil {
+			nodes = append(nodes, a.Node)
 		} else if client.IgnoreNotFound(err) != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return nodes, nil
+}
+
+// blockHandle is the CSI volume ID of the volume's Attachments.
+func blockHandle(v *v1alpha1.Volume) string {
+	if v.Spec.Share {
+		return v1alpha1.DiskHandle(v.Name)
+	}
+	return v.Name
 }
 
 // readClaim finds the state of the volume's claim. A claim of the same name with another UID is
@@ -96,8 +114,8 @@ func (g gatherer) readClaim(ctx context.Context, s *State) error {
 }
 
 // attachmentKey is the name that Kubernetes gives to the VolumeAttachment of a volume and a node.
-func attachmentKey(volume, node string) client.ObjectKey {
-	return client.ObjectKey{Name: fmt.Sprintf("csi-%x", sha256.Sum256([]byte(volume+v1alpha1.DriverName+node)))}
+func attachmentKey(handle, node string) client.ObjectKey {
+	return client.ObjectKey{Name: resources.AttachmentName(handle, node)}
 }
 
 // findEvidence names something that a new volume would not have.
@@ -110,7 +128,7 @@ func (s *State) findEvidence() string {
 	switch {
 	case s.Past.Bound:
 		return "it has a PersistentVolume"
-	case unused != "" && unused != v1alpha1.UnusedYet, provisioned && len(v.Attachments()) > 0, v.Annotations[v1alpha1.AnnotationFenced] != "":
+	case unused != "" && unused != v1alpha1.UnusedYet, provisioned && len(v.Users()) > 0, v.Annotations[v1alpha1.AnnotationFenced] != "":
 		return "a node has used it"
 	case provisioned && !stamped, v.Recreated():
 		return "it was requested before this object was created"

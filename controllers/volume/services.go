@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -32,7 +33,7 @@ const publishedAddress = "address"
 func (g gatherer) readHostAddress(ctx context.Context, s *State) error {
 	for _, a := range s.Volume.Attachments() {
 		var va storagev1.VolumeAttachment
-		if err := g.cache.Get(ctx, attachmentKey(s.Volume.Name, a.Node), &va); client.IgnoreNotFound(err) != nil {
+		if err := g.cache.Get(ctx, attachmentKey(blockHandle(s.Volume), a.Node), &va); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 		s.HostAddress = cmp.Or(s.HostAddress, va.Status.AttachmentMetadata[publishedAddress])
@@ -47,7 +48,11 @@ func volumeOfAttachment(_ context.Context, o client.Object) []reconcile.Request 
 	if !ok || va.Spec.Attacher != v1alpha1.DriverName || va.Spec.Source.PersistentVolumeName == nil {
 		return nil
 	}
-	return []reconcile.Request{{NamespacedName: client.ObjectKey{Name: *va.Spec.Source.PersistentVolumeName}}}
+	name := *va.Spec.Source.PersistentVolumeName
+	if shared := strings.TrimSuffix(name, resources.ShareName("")); va.Name == resources.AttachmentName(v1alpha1.DiskHandle(shared), va.Spec.NodeName) {
+		name = shared
+	}
+	return []reconcile.Request{{NamespacedName: client.ObjectKey{Name: name}}}
 }
 
 // reconcileServices maintains the Services of the volume, and keeps their addresses in its status.

@@ -47,15 +47,23 @@ func concernPool(name string) string   { return "pool/" + name }
 func concernSource(name string) string { return "source/" + name }
 
 func addIndexes(ctx context.Context, to client.FieldIndexer) error {
-	byLabel := func(o client.Object) []string { return []string{o.GetLabels()[v1alpha1.LabelVolume]} }
 	for _, kind := range []client.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Pod{}} {
-		if err := to.IndexField(ctx, kind, indexVolume, byLabel); err != nil {
+		if err := to.IndexField(ctx, kind, indexVolume, volumeOfLabels); err != nil {
 			return fmt.Errorf("index %T: %w", kind, err)
 		}
 	}
 	return errors.Join(
 		to.IndexField(ctx, &v1alpha1.Snapshot{}, indexVolume, volumeOfSnapshot),
 		to.IndexField(ctx, &v1alpha1.Volume{}, indexConcern, listConcerns))
+}
+
+// volumeOfLabels leaves out the objects of a share. They have their own reconciler, and their pod
+// is a user of the volume like any other.
+func volumeOfLabels(o client.Object) []string {
+	if o.GetLabels()[v1alpha1.LabelRole] == v1alpha1.RoleShare {
+		return nil
+	}
+	return []string{o.GetLabels()[v1alpha1.LabelVolume]}
 }
 
 func volumeOfSnapshot(o client.Object) []string {

@@ -14,7 +14,7 @@ import (
 // Images lists all images of an installation, including those that the operator starts.
 func (p Params) Images() []string {
 	images := []string{p.ProvisionerImage, p.AttacherImage, p.ResizerImage, p.SnapshotterImage, p.SnapshotControllerImage}
-	for _, name := range []string{"operator", "csi", "target", "replica", "ioc", "mover"} {
+	for _, name := range []string{"operator", "csi", "target", "replica", "ioc", "mover", "nfs", "smb"} {
 		images = append(images, p.ImagePrefix+name+":"+p.ImageTag)
 	}
 	return images

@@ -27,6 +27,7 @@ status:
   source: {volume: b, seq: 7, address: "10.0.0.2:4501", urgent: false}
   rollback: {snapshot: of-a, uid: uid, startDeadline: "2026-01-01T00:00:00Z"}
   repair: {request: one, from: r0}
+  share: {address: "10.0.0.4:4503", clients: [c]}
   replicas:
     - {id: r0, node: ready, pool: p, disk: d, reservedBytes: 5, address: "10.0.0.3:4500", released: false}
     - {id: r1, node: lost, pool: p, leaving: Drained}
@@ -134,3 +135,12 @@ status:
   csi: {driver: csi.cask.storage, volumeHandle: b}, claimRef: {namespace: default, name: data-drill-p}}}
 ---
 {apiVersion: batch/v1, kind: Job, metadata: {name: migrate, namespace: default}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: b-share, labels: {cask.storage/role: share, cask.storage/volume: b}},
+  spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Mi}, csi: {driver: csi.cask.storage, volumeHandle: b.xfs}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: b-share, namespace: storage, labels: {cask.storage/role: share, cask.storage/volume: b}},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}, volumeName: b-share}}
+---
+{apiVersion: cask.storage/v1alpha1, kind: Volume, metadata: {name: standby-share, labels: {cask.storage/standby: Superseded}},
+  spec: {size: 1Gi, share: true, authentication: nodes, clients: [{node: ready, id: a}, {node: lost, id: b, fence: Withdrawn}]}}

@@ -56,6 +56,18 @@ groups:
       summary: 'Hosts cannot reconnect to {{ $labels.claim }} after the next restart of its target (volume {{ $labels.volume }}).'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunreachable
 
+  - alert: CaskShareNotReady
+    expr: |
+      max by (volume) (cask_volume_problem{condition="ShareReady"})
+      * on (volume) group_left (namespace, claim) cask:volume_claim:info
+      > 0
+    for: 5m
+    keep_firing_for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The file server of {{ $labels.claim }} is not ready (volume {{ $labels.volume }}).'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#casksharenotready
+
   - alert: CaskVolumeLostWrites
     expr: |
       max by (volume) (cask_volume_condition{condition="Complete"})

@@ -62,3 +62,8 @@ Go clients omit it when they write an object back. Argument: (list NEW OLD FIELD
 {{- $others := printf "(%s.map(f, f) + %s.map(f, f)).filter(f, !(f in %s))" (index . 0) (index . 1) (last .) -}}
 {{ include "cask.cel.keeps" (list (index . 0) (index . 1) $others) }}
 {{- end }}
+
+{{/* CEL: the object has the labels and the name of a share's PersistentVolume or claim. Argument: the object. */}}
+{{- define "cask.cel.ofShare" -}}
+{{ . }}.metadata.?labels[?'cask.storage/role'].orValue('') == 'share' && request.name == string({{ . }}.metadata.labels[?'cask.storage/volume'].orValue('')) + '-share'
+{{- end }}

@@ -28,7 +28,7 @@ spec:
     - name: oldReplicas
       expression: variables.oldStatus.?replicas.orValue([])
     - name: operatorConditions
-      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable', 'Growable']"
+      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable', 'Growable', 'ShareReady']"
   validations:
     {{- /* The pod is VOLUME-ctrl-SUFFIX. Kubernetes shortens a long name, but only in the suffix. */}}
     - expression: variables.pod.contains('-ctrl-') && variables.pod.substring(0, variables.pod.lastIndexOf('-ctrl-')) == variables.volume
@@ -47,9 +47,9 @@ spec:
     - expression: >-
         variables.resource != 'volumes' ||
         {{ include "cask.cel.keeps" (list "variables.status" "variables.oldStatus" "['nextReplica']") }} &&
-        {{ include "cask.cel.keepsOrDrops" (list "variables.status" "variables.oldStatus" "['provisioning', 'sleep', 'locality', 'move']") }} &&
+        {{ include "cask.cel.keepsOrDrops" (list "variables.status" "variables.oldStatus" "['provisioning', 'sleep', 'locality', 'move', 'share']") }} &&
         variables.status.?target.?address.orValue('') == variables.oldStatus.?target.?address.orValue('')
-      message: a target may not write status.nextReplica, status.provisioning, status.sleep, status.locality, status.move or status.target.address
+      message: a target may not write status.nextReplica, status.provisioning, status.sleep, status.locality, status.move, status.share or status.target.address
       reason: Forbidden
     {{- range $part, $fields := dict
       "target" (list "zone" "keys")
@@ -71,6 +71,47 @@ spec:
         variables.resource != 'snapshots' ||
         {{ include "cask.cel.keeps" (list "variables.status" "variables.oldStatus" "['usedBy', 'releasing', 'frozen']") }}
       message: a target may not write status.usedBy, status.releasing or status.frozen
+      reason: Forbidden
+---
+{{ include "cask.policy" (list . "cask-confine-shares") }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {operations: [UPDATE], apiGroups: [cask.storage], apiVersions: ["*"], resources: [volumes/status]}
+  matchConditions:
+    - name: account
+      expression: {{ include "cask.cel.from" (list . "cask-share") }}
+  variables:
+    {{- include "cask.policyVariables" . | nindent 4 }}
+    - name: pod
+      expression: {{ include "cask.cel.claim" "pod-name" }}
+    - name: replicas
+      expression: variables.status.?replicas.orValue([])
+    - name: oldReplicas
+      expression: variables.oldStatus.?replicas.orValue([])
+    {{- /* The other parts of the status, each as [new, old]. */}}
+    - name: others
+      expression: >-
+        (variables.status.map(f, f) + variables.oldStatus.map(f, f)).filter(f, !(f in ['share', 'replicas', 'conditions'])).map(f,
+        [variables.status[?f].orValue(dyn({})), variables.oldStatus[?f].orValue(dyn({}))])
+  validations:
+    - expression: variables.pod.contains('-share-') && variables.pod.substring(0, variables.pod.lastIndexOf('-share-')) == request.name
+      messageExpression: >-
+        'only the share of volume ' + request.name + ' may write this status, and the token is ' +
+        (variables.pod == '' ? 'not bound to a pod' : 'that of pod ' + variables.pod)
+      reason: Forbidden
+    {{- /* An update by a Go client omits empty values, and writes times in UTC. */}}
+    - expression: >-
+        {{ include "cask.cel.keeps" (list "variables.status.?share.orValue({})" "variables.oldStatus.?share.orValue({})" "['address']") }} &&
+        variables.others.all(pair, pair[0] == pair[1] || pair.all(part, part in variables.empty) || pair.all(part, type(part) == map) &&
+        {{ include "cask.cel.changesOnly" (list "pair[0]" "pair[1]" "['']") }}) &&
+        variables.replicas.map(r, r.id) == variables.oldReplicas.map(r, r.id) &&
+        variables.replicas.all(r, variables.oldReplicas.all(old, r.id != old.id || r == old ||
+        {{ include "cask.cel.changesOnly" (list "r" "old" "['id']") }})) &&
+        variables.status.?conditions.orValue([]).map(c, [c.type, c.status, c.reason, c.message]) ==
+        variables.oldStatus.?conditions.orValue([]).map(c, [c.type, c.status, c.reason, c.message])
+      message: a share may write only pod, node and clients in status.share
       reason: Forbidden
 ---
 {{ include "cask.policy" (list . "cask-confine-nodes") }}
@@ -164,6 +205,7 @@ spec:
       - {operations: [CREATE, UPDATE, DELETE], apiGroups: [""], apiVersions: [v1], resources: [nodes, nodes/status]}
       - {operations: [DELETE], apiGroups: [""], apiVersions: [v1], resources: [pods]}
       - {operations: [UPDATE], apiGroups: [""], apiVersions: [v1], resources: [pods/status]}
+      - {operations: [DELETE], apiGroups: [storage.k8s.io], apiVersions: [v1], resources: [volumeattachments]}
       - {operations: [CREATE, DELETE], apiGroups: [snapshot.storage.k8s.io], apiVersions: ["*"], resources: [volumesnapshots]}
       - {operations: [CREATE, DELETE], apiGroups: [groupsnapshot.storage.k8s.io], apiVersions: ["*"], resources: [volumegroupsnapshots]}
   matchConditions:
@@ -242,8 +284,11 @@ spec:
         {{ include "cask.cel.keeps" (list "variables.metadata" "variables.oldMetadata" "['labels', 'annotations', 'finalizers']") }}
       message: the operator may only mark a pod as Failed
       reason: Forbidden
+    - expression: variables.resource != 'volumeattachments' || variables.oldSpec.attacher == 'csi.cask.storage'
+      message: the operator may delete only the VolumeAttachments of the driver csi.cask.storage
+      reason: Forbidden
     - expression: >-
-        variables.resource in ['nodes', 'pods'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue() ||
+        variables.resource in ['nodes', 'pods', 'volumeattachments'] || variables.subject.metadata.?labels[?'cask.storage/policy'].hasValue() ||
         request.operation == 'CREATE' && variables.subject.metadata.?labels[?'cask.storage/replication'].hasValue()
       message: the operator may create and delete only the snapshots of ProtectionPolicies, which have the label cask.storage/policy, and create those of Replications
       reason: Forbidden
@@ -277,15 +322,18 @@ spec:
         {{ include "cask.cel.changesOnly" (list "variables.claim.metadata" "variables.old.metadata" "['annotations', 'managedFields', 'resourceVersion']") }} &&
         variables.annotations.all(k, k == variables.selectedNode || variables.oldAnnotations[?k] == variables.annotations[?k]) &&
         variables.oldAnnotations.all(k, k in variables.annotations)
+    - name: ofShare
+      expression: {{ include "cask.cel.ofShare" "variables.claim" }}
     - name: expands
       expression: request.operation == 'UPDATE' && !variables.selectsNode
   validations:
-    {{- /* cask-confine-drills checks the claims of drills. */}}
+    {{- /* cask-confine-drills checks the claims of drills and shares. */}}
     - expression: >-
         request.operation != 'CREATE' || string(variables.claim.metadata.?labels[?'cask.storage/drill'].orValue('')) in ['claim', 'alias'] ||
+        variables.ofShare ||
         'cask.storage/standby-of' in variables.annotations &&
         !['volumeName', 'selector', 'dataSource', 'dataSourceRef'].exists(f, f in variables.claim.spec)
-      message: the operator may create only the empty claims of a standby, and those of drills
+      message: the operator may create only the empty claims of a standby, and those of drills and shares
       reason: Forbidden
     {{- /* CEL does not see the driver of a claim. One that was bound by hand has no provisioner. */}}
     - expression: >-
@@ -304,7 +352,7 @@ spec:
       message: on a claim the operator may only raise spec.resources.requests.storage
       reason: Forbidden
 ---
-{{- /* The operator creates and removes the temporary objects of drills (controllers/internal/drill). */}}
+{{- /* The operator creates and removes the temporary objects of drills (controllers/internal/drill), and the disks of shares. */}}
 {{ include "cask.policy" (list . "cask-confine-drills") }}
 spec:
   failurePolicy: Fail
@@ -324,13 +372,29 @@ spec:
       expression: string(variables.subject.metadata.?labels[?'cask.storage/drill'].orValue(''))
     - name: hasOwnName
       expression: request.name.startsWith('cask-drill-')
+    - name: ofShare
+      expression: request.operation != 'UPDATE' && {{ include "cask.cel.ofShare" "variables.subject" }}
   validations:
+    - expression: >-
+        !variables.ofShare || variables.resource != 'persistentvolumeclaims' ||
+        request.namespace == '{{ .Release.Namespace }}' && variables.subject.spec.?volumeName.orValue('') == request.name
+      message: the claim of a share must be in Cask's namespace, and name the share's PersistentVolume
+      reason: Forbidden
+    - expression: >-
+        !variables.ofShare || variables.resource != 'persistentvolumes' ||
+        variables.subject.spec.?csi.?driver.orValue('') == 'csi.cask.storage' &&
+        variables.subject.spec.csi.volumeHandle == string(variables.subject.metadata.labels['cask.storage/volume']) + '.xfs' &&
+        variables.subject.spec.persistentVolumeReclaimPolicy == 'Retain' &&
+        (request.operation == 'DELETE' || variables.subject.spec.?claimRef[?'namespace'].orValue('') == '{{ .Release.Namespace }}' &&
+        variables.subject.spec.claimRef.?name.orValue('') == request.name)
+      message: the PersistentVolume of a share must be the retained disk of its Volume, reserved for the share's claim
+      reason: Forbidden
     - expression: variables.resource != 'jobs' || variables.role == 'job' && variables.hasOwnName
       message: the operator may create and delete only the Jobs of drills
       reason: Forbidden
     {{- /* cask-confine-claims decides about the creation of claims without the label. */}}
     - expression: >-
-        variables.resource != 'persistentvolumeclaims' || variables.role == '' && request.operation == 'CREATE' ||
+        variables.resource != 'persistentvolumeclaims' || variables.ofShare || variables.role == '' && request.operation == 'CREATE' ||
         variables.role == 'claim' && request.name.contains('-drill-') &&
         (request.operation == 'DELETE' || !has(variables.subject.spec.volumeName) && variables.subject.spec.?dataSource.?kind.orValue('') == 'VolumeSnapshot') ||
         variables.role == 'alias' && variables.hasOwnName && request.namespace == '{{ .Release.Namespace }}' &&
@@ -338,7 +402,7 @@ spec:
       message: the operator may delete only the temporary claims of drills, and create those only as a restore or an alias
       reason: Forbidden
     - expression: >-
-        variables.resource != 'persistentvolumes' || request.operation == 'UPDATE' ||
+        variables.resource != 'persistentvolumes' || request.operation == 'UPDATE' || variables.ofShare ||
         variables.role == 'alias' && variables.hasOwnName && variables.subject.spec.?csi.?driver.orValue('') == 'csi.cask.storage' &&
         (request.operation == 'DELETE' || variables.subject.spec.persistentVolumeReclaimPolicy == 'Retain' &&
         variables.subject.spec.?claimRef[?'namespace'].orValue('') == '{{ .Release.Namespace }}')
@@ -444,7 +508,10 @@ spec:
     resourceRules:
       - {operations: [UPDATE], apiGroups: [cask.storage], apiVersions: ["*"], resources: [volumes]}
   validations:
-    - expression: "!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment == dyn(oldObject).spec.?attachment"
+    - expression: >-
+        (!has(dyn(object).spec.attachment) || dyn(object).spec.?attachment == dyn(oldObject).spec.?attachment) &&
+        ['writers', 'clients'].all(f, dyn(object).spec[?f].orValue([]).all(host,
+        host in dyn(oldObject).spec[?f].orValue([]) || has(host.fence)))
       message: the volume is withheld by a Replication, and may be half written; run kubectl cask promote with a release that has replication
       reason: Forbidden
 {{- end }}

@@ -58,6 +58,35 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+---
+# Nodes connect to shares. Plain NFS and SMB are opt-in, and check their clients themselves.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: cask-shares
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cask.labels" (list . "cask-shares") | nindent 4 }}
+spec:
+  podSelector:
+    matchExpressions:
+      - key: cask.storage/role
+        operator: In
+        values: [share]
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 4503
+          protocol: TCP
+      {{- with .Values.networkPolicy.hostsFrom }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    - ports:
+        - port: 2049 # NFS
+          protocol: TCP
+        - port: 445 # SMB
+          protocol: TCP
 {{- $cilium := toString .Values.networkPolicy.cilium }}
 {{- $detected := and (ne $cilium "false") (.Capabilities.APIVersions.Has "cilium.io/v2/CiliumNetworkPolicy") }}
 {{- if and .Values.networkPolicy.hostsFrom (or (eq $cilium "true") $detected) }}
@@ -81,6 +110,24 @@ spec:
             - port: "4420" # NVMe/TCP
               protocol: TCP
             - port: "3260" # iSCSI
+              protocol: TCP
+---
+apiVersion: cilium.io/v2
+kind: CiliumNetworkPolicy
+metadata:
+  name: cask-shares
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cask.labels" (list . "cask-shares") | nindent 4 }}
+spec:
+  endpointSelector:
+    matchLabels:
+      cask.storage/role: share
+  ingress:
+    - fromEntities: [host, remote-node]
+      toPorts:
+        - ports:
+            - port: "4503"
               protocol: TCP
 {{- end }}
 ---

@@ -41,7 +41,7 @@ spec:
             - --node-priority-class={{ include "cask.nodePriorityClass" . }}
             - --volume-priority-class={{ (.Values.priorityClasses).volume | default "system-node-critical" }}
             - {{ (.Values.volumePods).tolerations | default list | toJson | printf "--volume-tolerations=%s" | quote }}
-            {{- range $name := list "target" "replica" "ioc" "mover" "csi" }}
+            {{- range $name := list "target" "replica" "ioc" "mover" "csi" "nfs" "smb" }}
             {{- if get ($.Values.images | default dict) $name }}
             - --{{ $name }}-image={{ include "cask.image" (list $ $name) }}
             {{- end }}
@@ -73,7 +73,7 @@ spec:
             {{- with (.Values.storagePool).directory }}
             - {{ printf "--storage-pool-directory=%s" . | quote }}
             {{- end }}
-            {{- range $name := list "target" "replica" "ioc" "mover" }}
+            {{- range $name := list "target" "replica" "ioc" "mover" "share" }}
             {{- $resources := get ($.Values.resources | default dict) $name | default dict }}
             {{- with ($resources.requests).cpu }}
             - --{{ $name }}-cpu={{ . }}

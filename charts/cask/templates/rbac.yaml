@@ -1,6 +1,6 @@
 {{- /* admission.yaml confines these rights further. */}}
 {{- /* cask-replica, cask-attach and cask-mover have no role: they never call the API server. */}}
-{{- range list "cask-operator" "cask-target" "cask-replica" "cask-ioc" "cask-csi-controller" "cask-csi-node" "cask-attach" "cask-mover" }}
+{{- range list "cask-operator" "cask-target" "cask-replica" "cask-ioc" "cask-csi-controller" "cask-csi-node" "cask-attach" "cask-mover" "cask-share" }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -55,6 +55,23 @@ rules:
     verbs: [create, patch]
 ---
 {{ include "cask.binding" (list . "cask-ioc" "") }}
+---
+# A share follows the clients of its Volume, and confirms which of them it admits.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: cask-share
+  labels:
+    {{- include "cask.labels" (list . "cask-share") | nindent 4 }}
+rules:
+  - apiGroups: [cask.storage]
+    resources: [volumes]
+    verbs: [get, list, watch]
+  - apiGroups: [cask.storage]
+    resources: [volumes/status]
+    verbs: [update, patch]
+---
+{{ include "cask.binding" (list . "cask-share" "") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -80,7 +80,7 @@ func (p *pass) withhold(v *v1alpha1.Volume, value string) bool {
 			delete(v.Labels, v1alpha1.LabelStandby)
 		}
 		if v.Fenced() {
-			v.Spec.Attachment = nil
+			v.Spec.Attachment, v.Spec.Writers, v.Spec.Clients = nil, nil, nil
 			delete(v.Annotations, v1alpha1.AnnotationFenced)
 			delete(v.Annotations, v1alpha1.AnnotationUnused)
 		}
@@ -91,7 +91,7 @@ func (p *pass) withhold(v *v1alpha1.Volume, value string) bool {
 // attachment is not given back: the node may have cached data that has been overwritten since.
 func (p *pass) checkAttachments() {
 	for _, c := range p.filterClaims(p.isOurs) {
-		if _, nodeFailed := c.volume.Annotations[v1alpha1.AnnotationFenced]; nodeFailed || c.volume.Spec.Attachment != nil {
+		if _, nodeFailed := c.volume.Annotations[v1alpha1.AnnotationFenced]; nodeFailed || hasHosts(c.volume) {
 			continue
 		}
 		for i := range p.attachments {
@@ -102,6 +102,14 @@ func (p *pass) checkAttachments() {
 			}
 		}
 	}
+}
+
+// hasHosts reports whether the claim's own pods have the volume. The pod of a share does not count.
+func hasHosts(v *v1alpha1.Volume) bool {
+	if v.Spec.Share {
+		return len(v.Spec.Clients) > 0
+	}
+	return len(v.Attachments()) > 0
 }
 
 // dismiss takes a volume out of the Replication. A standby stays withheld.

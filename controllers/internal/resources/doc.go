@@ -59,7 +59,7 @@ type Settings struct {
 	// PoolSELinuxType is the SELinux type of IO containers and replicas. Empty: the runtime's default.
 	PoolSELinuxType string
 	// Limits of each process.
-	ReplicaLimits, TargetLimits, IOCLimits, MoverLimits Limits
+	ReplicaLimits, TargetLimits, IOCLimits, MoverLimits, ShareLimits Limits
 	// BackupsAtOnce is how many movers may upload or maintain backups at the same time.
 	BackupsAtOnce int
 }
@@ -89,6 +89,7 @@ func DefaultSettings() Settings {
 		TargetLimits:   Limits{CPU: q("10m"), Memory: q("32Mi"), MemoryLimit: q("256Mi"), WorkingShare: 80},
 		IOCLimits:      Limits{CPU: q("20m"), Memory: q("32Mi"), MemoryLimit: q("128Mi"), WorkingShare: 80},
 		MoverLimits:    Limits{CPU: q("10m"), Memory: q("64Mi"), MemoryLimit: q("512Mi"), WorkingShare: 75},
+		ShareLimits:    Limits{CPU: q("10m"), Memory: q("64Mi"), MemoryLimit: q("1Gi")},
 		BackupsAtOnce:  4,
 	}
 }

@@ -11,7 +11,7 @@ import (
 // not change the pods, because each change restarts the pods of every volume.
 type Images struct {
 	// Full references, with a tag or a digest. Empty: prefix and tag decide.
-	Target, Replica, IOC, Mover, CSI string
+	Target, Replica, IOC, Mover, CSI, NFS, SMB string
 	// PullPolicy of all containers. Empty: Kubernetes decides.
 	PullPolicy corev1.PullPolicy
 	// PullSecrets are names of Secrets in the namespace of the pods, separated by commas.
@@ -19,7 +19,8 @@ type Images struct {
 }
 
 func (s Settings) image(name string) string {
-	own := map[string]string{"target": s.Images.Target, "replica": s.Images.Replica, "ioc": s.Images.IOC, "mover": s.Images.Mover, "csi": s.Images.CSI}
+	own := map[string]string{"target": s.Images.Target, "replica": s.Images.Replica, "ioc": s.Images.IOC, "mover": s.Images.Mover, "csi": s.Images.CSI,
+		"nfs": s.Images.NFS, "smb": s.Images.SMB}
 	return cmp.Or(own[name], s.ImagePrefix+name+":"+s.ImageTag)
 }
 

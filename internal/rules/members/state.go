@@ -12,7 +12,7 @@ import (
 
 // degrading are the conditions that are False when hosts may get no data or wrong data,
 // although every replica is in sync.
-var degrading = []string{v1alpha1.ConditionReachable, v1alpha1.ConditionSource, v1alpha1.ConditionWhole, v1alpha1.ConditionSame}
+var degrading = []string{v1alpha1.ConditionReachable, v1alpha1.ConditionSource, v1alpha1.ConditionWhole, v1alpha1.ConditionSame, v1alpha1.ConditionShared}
 
 // RefineState chooses between Healthy and Degraded by the conditions. The target and the
 // operator each write some of these, so both call it before they write the status.

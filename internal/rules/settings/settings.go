@@ -59,7 +59,7 @@ var parameters = slices.Concat([]parameter{
 	{"growAt", true, setGrowAt},
 	{"growBy", true, setGrowBy},
 	{"growTo", true, setGrowTo},
-}, limitParameters)
+}, limitParameters, shareParameters)
 
 // Defaults are the settings of a volume whose classes set nothing.
 func Defaults() v1alpha1.VolumeSpec {

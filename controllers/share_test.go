@@ -24,6 +24,9 @@ const sharedVolume = "files"
 type shareWorld struct{ *world }
 
 func TestShare(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long test: it starts an API server and the operator of its own")
+	}
 	w := shareWorld{newWorld(t)}
 	w.node("node1", true)
 	w.pool("pool", "node1")
@@ -178,11 +181,14 @@ func (w shareWorld) checkClosing() {
 		return ""
 	})
 
-	user := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "of-user"}, Spec: corev1.PersistentVolumeSpec{
+	user := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: sharedVolume}, Spec: corev1.PersistentVolumeSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}, Capacity: corev1.ResourceList{corev1.ResourceStorage: v.Spec.Size},
 		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: v1alpha1.DriverName, VolumeHandle: sharedVolume}},
 	}}
+	user.Spec.ClaimRef = &corev1.ObjectReference{Namespace: v1alpha1.Namespace, Name: "of-user"}
+	w.must(w.c.Create(w.Context(), &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: v1alpha1.Namespace, Name: "of-user"},
+		Spec: corev1.PersistentVolumeClaimSpec{AccessModes: user.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: user.Spec.Capacity}, VolumeName: user.Name}}))
 	w.must(w.c.Create(w.Context(), user))
 	user.Status.Phase = corev1.VolumeBound
 	w.must(w.c.Status().Update(w.Context(), user))

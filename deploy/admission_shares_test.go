@@ -66,7 +66,7 @@ value: {type: ShareReady, status: "True", reason: R, message: "", lastTransition
 
 	{"controller", "update Volume/standby-share", `{spec: {clients: [{node: ready, id: a}]}}`, allowed},
 	{"operator", "patch Volume/standby-share", `{spec: {clients: [{node: ready, id: a, fence: Revoked}]}}`, allowed},
-	{"controller", "update Volume/standby-share", `{spec: {clients: [{node: ready, id: new}]}}`, "may be half written"},
+	{"operator", "patch Volume/standby-share", `{spec: {clients: [{node: ready, id: new}]}}`, "may be half written"},
 	{"operator", "patch Volume/standby-share", `{spec: {clients: [{node: lost, id: b}]}}`, "may be half written"},
-	{"controller", "update Volume/standby", `{spec: {writers: [{node: ready, id: a}]}}`, "may be half written"},
+	{"operator", "patch Volume/standby", `{spec: {writers: [{node: ready, id: a}]}}`, "may be half written"},
 }

@@ -15,6 +15,8 @@ func TestNetworkPolicies(t *testing.T) {
 	for name, ingress := range map[string]string{
 		"cask":         fmt.Sprintf("[{from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}], ports: [{port: 8080, protocol: TCP}, {port: %d, protocol: TCP}]}]", v1alpha1.PortHealth),
 		"cask-targets": fmt.Sprintf("[{from: [{ipBlock: {cidr: 10.0.0.0/8}}], ports: [{port: %d, protocol: TCP}, {port: %d, protocol: TCP}]}]", v1alpha1.PortNVMe, v1alpha1.PortISCSI),
+		"cask-shares": fmt.Sprintf("[{from: [{ipBlock: {cidr: 10.0.0.0/8}}], ports: [{port: %d, protocol: TCP}]}, {ports: [{port: %d, protocol: TCP}, {port: %d, protocol: TCP}]}]",
+			v1alpha1.PortShare, v1alpha1.PortNFS, v1alpha1.PortSMB),
 	} {
 		is, want := toYAML(t, field(t, got[policyKind+name], "spec", "ingress")), toYAML(t, parseYAML(t, "ingress: "+ingress)["ingress"])
 		if is != want {

@@ -43,7 +43,7 @@ func TestOpenShiftRoles(t *testing.T) {
 	}
 	for name, o := range objects {
 		want := "nonroot-v2"
-		if slices.Contains([]string{"cask-csi-node", "cask-attach", "cask-ioc", "cask-replica"}, o.GetName()) { // their pods have a hostPath
+		if slices.Contains([]string{"cask-csi-node", "cask-attach", "cask-ioc", "cask-replica", "cask-share"}, o.GetName()) { // their pods have a hostPath or capabilities
 			want = "privileged"
 		}
 		if strings.HasPrefix(name, "ServiceAccount/") && !slices.Equal(granted[name], []string{want}) {

@@ -140,3 +140,21 @@ func TestAbandonedVolume(t *testing.T) {
 		})
 	}
 }
+
+// Kubernetes never detaches a restored host that has no VolumeAttachment.
+func TestAdoptionDropsUnknownHosts(t *testing.T) {
+	for _, share := range []bool{false, true} {
+		b := restoredBench(t)
+		hosts := v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "node0", ID: "a"}}, {VolumeAttachment: v1alpha1.VolumeAttachment{Node: "node1", ID: "b"}}}
+		if spec := &b.s.Volume.Spec; share {
+			spec.Share, spec.Clients, b.s.Past.mounted = true, hosts, []string{"node1"}
+		} else {
+			spec.Writers, b.s.Past.Attached = hosts, []string{"node1"}
+		}
+		b.pass()
+		b.pass()
+		if users := b.s.Volume.Users(); len(users) != 1 || users[0].ID != "b" {
+			t.Errorf("share %t: %v", share, users)
+		}
+	}
+}

@@ -45,6 +45,9 @@ func TestDeletionRefused(t *testing.T) {
 		{"attached", "Attached", "attached to node node1", func(s *State) {
 			s.Volume.Spec.Attachment = &v1alpha1.VolumeAttachment{Node: "node1", ID: "a"}
 		}},
+		{"mounted as a share", "Attached", "attached to node node2", func(s *State) {
+			s.Volume.Spec.Clients = v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "node2", ID: "a"}}}
+		}},
 		{"claimed", "PersistentVolumeInUse", "shop/db", func(s *State) { s.PV = claimed(corev1.VolumeBound, corev1.PersistentVolumeReclaimDelete) }},
 		{"to be claimed", "PersistentVolumeInUse", "Available", func(s *State) { s.PV = claimed(corev1.VolumeAvailable, corev1.PersistentVolumeReclaimDelete) }},
 		{"retained", "PersistentVolumeRetained", "policy of PersistentVolume data is Retain", func(s *State) { s.PV = claimed(corev1.VolumeReleased, corev1.PersistentVolumeReclaimRetain) }},
@@ -90,6 +93,7 @@ func TestDeletionAsksTheRightPersistentVolume(t *testing.T) {
 		{"none", "", nil},
 		{"of another name", "PersistentVolumeRetained", []client.Object{of("archive", "pvc-1", retained())}},
 		{"the second of two", "PersistentVolumeRetained", []client.Object{of("a", "pvc-1", released()), of("b", "pvc-1", retained())}},
+		{"the disk of its share", "", []client.Object{of("pvc-1-share", v1alpha1.DiskHandle("pvc-1"), retained())}},
 		{"all let go", "", []client.Object{of("a", "pvc-1", released()), of("pvc-1", "pvc-1", released())}},
 		{"another volume's, of this one's name", "", []client.Object{of("pvc-1", "pvc-2", retained())}},
 	} {

@@ -35,7 +35,8 @@ func (p *pass) acceptsPause(node string) bool {
 // isUsedOnPinnedNode reports whether a pod on that node still has to write back its data.
 func (p *pass) isUsedOnPinnedNode(node string) bool {
 	a := p.Volume.Spec.Attachment
-	return p.Volume.PinnedNode() == node && a != nil && a.Node == node
+	used := a != nil && a.Node == node || p.Volume.Spec.Writers.On(node) != nil
+	return p.Volume.PinnedNode() == node && used
 }
 
 // explainPinnedHold says why the replica of a strict volume cannot be evicted.

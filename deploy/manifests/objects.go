@@ -75,7 +75,7 @@ func groupOf(o client.Object) string {
 //
 // Deprecated: render charts/cask with the value networkPolicy.enabled.
 func (p Params) NetworkPolicies(from Peers) []client.Object {
-	peers := map[string][]networkingv1.NetworkPolicyPeer{"cask": from.Metrics, "cask-targets": from.Hosts}
+	peers := map[string][]networkingv1.NetworkPolicyPeer{"cask": from.Metrics, "cask-targets": from.Hosts, "cask-shares": from.Hosts}
 	objects := p.load("cask-network-policies.yaml")
 	for _, o := range objects {
 		if policy, ok := o.(*networkingv1.NetworkPolicy); ok && len(peers[policy.Name]) > 0 {

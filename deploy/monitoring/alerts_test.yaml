@@ -98,7 +98,17 @@ tests:
   - {series: 'cask_volume_problem{volume="pvc-1", condition="Whole", reason="MixedContent"}', values: '1x30'}
   - {series: 'cask_volume_problem{volume="pvc-2", condition="Reachable", reason="ServiceEdited"}', values: '1 stale'}
   - {series: 'cask_volume_problem{volume="pvc-2", condition="Whole", reason="RollingBack"}', values: '1x30'}
+  - {series: 'cask_volume_problem{volume="pvc-1", condition="ShareReady", reason="ShareStarting"}', values: '1 stale'}
+  - {series: 'cask_volume_problem{volume="pvc-2", condition="ShareReady", reason="Unschedulable"}', values: '1x30'}
   alert_rule_test:
+  - {eval_time: 4m, alertname: CaskShareNotReady, exp_alerts: []}
+  - eval_time: 5m
+    alertname: CaskShareNotReady
+    exp_alerts:
+    - exp_labels: {severity: critical, volume: pvc-2, namespace: shop, claim: shop/logs}
+      exp_annotations:
+        summary: The file server of shop/logs is not ready (volume pvc-2).
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#casksharenotready
   - {eval_time: 4m, alertname: CaskVolumeUnreachable, exp_alerts: []}
   - eval_time: 5m
     alertname: CaskVolumeUnreachable

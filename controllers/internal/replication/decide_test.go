@@ -466,3 +466,17 @@ func TestPrimaryReportsStaleAttachment(t *testing.T) {
 	w.run(5)
 	a.expect(v1alpha1.PhasePrimary, "Replicating")
 }
+
+func TestFencingWithdrawsEveryHost(t *testing.T) {
+	hosts := v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "n", ID: "a"}}}
+	for phase, stay := range map[string]bool{v1alpha1.PhaseDemoting: true, v1alpha1.PhaseSuperseded: false} {
+		for _, spec := range []v1alpha1.VolumeSpec{{Writers: hosts}, {Share: true, Clients: hosts}} {
+			p := new(pass)
+			p.replication, p.st = &v1alpha1.Replication{}, &v1alpha1.ReplicationStatus{}
+			p.withhold(&v1alpha1.Volume{Spec: spec}, phase)
+			if got := hasHosts(p.volumes[0].to); got != stay {
+				t.Errorf("%s, %+v: hosts stay: %t", phase, spec, got)
+			}
+		}
+	}
+}

@@ -244,6 +244,11 @@ func consumer(v *v1alpha1.Volume) string {
 	if v.Spec.Attachment != nil {
 		return v.Spec.Attachment.Node
 	}
+	for _, w := range v.Spec.Writers {
+		if w.Fence == "" {
+			return w.Node
+		}
+	}
 	return v.Spec.PreferredNode
 }
 

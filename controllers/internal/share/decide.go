@@ -38,7 +38,7 @@ type state struct {
 	deployment      *appsv1.Deployment
 	pods            []corev1.Pod
 	pools           []v1alpha1.StoragePool // of its replicas
-	bound           bool                   // the user's PersistentVolume is Bound
+	bound           bool                   // to a user's claim: see mayOpen
 	unconfined      bool                   // see resources.BlocksFileHandles
 	accountsMissing bool
 	clientAddress   string // the address that a client has got; empty when not known

@@ -57,7 +57,7 @@ func (r *Reconciler) key(name string) client.ObjectKey {
 
 func (r *Reconciler) gather(ctx context.Context, v *v1alpha1.Volume) (state, error) {
 	s := state{now: time.Now(), volume: v, refusal: r.refusals[v.Name]}
-	for _, read := range []func(context.Context, *state) error{r.readObjects, r.readCluster, r.readClientAddress, r.readAccounts, r.countRestarts} {
+	for _, read := range []func(context.Context, *state) error{r.readObjects, r.readCluster, r.readUser, r.readClientAddress, r.readAccounts, r.countRestarts} {
 		if err := read(ctx, &s); err != nil {
 			return s, err
 		}
@@ -80,17 +80,40 @@ func (r *Reconciler) readObjects(ctx context.Context, s *state) error {
 }
 
 func (r *Reconciler) readCluster(ctx context.Context, s *state) error {
-	var pvs corev1.PersistentVolumeList
 	var nodes corev1.NodeList
 	var pools v1alpha1.StoragePoolList
-	err := errors.Join(r.Client.List(ctx, &pvs, client.MatchingFields{indexVolume: s.volume.Name}),
-		r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &pools, client.UnsafeDisableDeepCopy))
-	s.bound = slices.ContainsFunc(pvs.Items, func(p corev1.PersistentVolume) bool { return p.Status.Phase == corev1.VolumeBound })
+	err := errors.Join(r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &pools, client.UnsafeDisableDeepCopy))
 	s.unconfined = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return resources.BlocksFileHandles(&n) })
 	s.pools = slices.DeleteFunc(pools.Items, func(pool v1alpha1.StoragePool) bool {
 		return !slices.ContainsFunc(s.volume.Status.Replicas, func(x v1alpha1.VolumeReplica) bool { return x.Pool == pool.Name && x.Leaving == "" })
 	})
 	return err
+}
+
+func (r *Reconciler) readUser(ctx context.Context, s *state) error {
+	var pvs corev1.PersistentVolumeList
+	if err := r.Client.List(ctx, &pvs, client.MatchingFields{indexVolume: s.volume.Name}); err != nil {
+		return err
+	}
+	for _, p := range pvs.Items {
+		ref := p.Spec.ClaimRef
+		if ref == nil || p.Status.Phase != corev1.VolumeBound {
+			continue
+		}
+		claim, err := lookup.Find[corev1.PersistentVolumeClaim](ctx, r.Client, client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name})
+		if err != nil {
+			return err
+		}
+		s.bound = s.bound || claim != nil && mayOpen(s.volume, claim)
+	}
+	return nil
+}
+
+// mayOpen is false for the temporary claim of a drill, and for the claim of a standby until its
+// Replication has taken the volume. A server would format that volume, so it would count as used.
+func mayOpen(v *v1alpha1.Volume, claim *corev1.PersistentVolumeClaim) bool {
+	newStandby := claim.Annotations[v1alpha1.AnnotationStandbyOf] != "" && v.Annotations[v1alpha1.AnnotationUnused] == v1alpha1.UnusedYet
+	return !newStandby && claim.Labels[v1alpha1.LabelDrill] == ""
 }
 
 // readClientAddress finds the address that nodes use, also after the status was lost.

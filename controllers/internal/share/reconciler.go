@@ -69,6 +69,9 @@ func (r *Reconciler) register(ctx context.Context, mgr ctrl.Manager) error {
 // listVolumesOfObject also goes by the name, because labels may have been removed.
 func listVolumesOfObject(_ context.Context, o client.Object) (requests []ctrl.Request) {
 	names := []string{volumeOfShare(o), volumeOfUser(o)}
+	if claim, ok := o.(*corev1.PersistentVolumeClaim); ok {
+		names = append(names, claim.Spec.VolumeName) // the provisioner names both volumes alike
+	}
 	for _, suffix := range []string{resources.ShareName(""), resources.ExportName("")} {
 		if name, found := strings.CutSuffix(o.GetName(), suffix); found {
 			names = append(names, name)

@@ -63,6 +63,8 @@ func IsLocal(v *v1alpha1.Volume, r v1alpha1.VolumeReplica) bool {
 		return false
 	case v.Spec.Attachment != nil:
 		return r.Node == v.Spec.Attachment.Node
+	case len(v.Spec.Writers) > 0:
+		return v.Spec.Writers.On(r.Node) != nil
 	}
 	last := v.Status.Locality
 	return v.Spec.Locality == v1alpha1.LocalityReplica && last != nil && r.Node == last.Node

@@ -13,11 +13,11 @@ import (
 // maxRanges is the length of nfsAllow; the CRD has the same.
 const maxRanges = 32
 
-// shareParameters open a share to machines outside the cluster. An empty value takes one back.
+// shareParameters open a share to machines outside the cluster.
 var shareParameters = []parameter{
 	{"nfsAllow", true, setNFSAllow},
 	{"smbSecret", true, func(s *spec, v string) error {
-		if s.SMBSecret = ""; v == "" {
+		if s.SMBSecret = ""; isNone(v) {
 			return nil
 		}
 		return objectName(&s.SMBSecret, v, "Secret")
@@ -28,8 +28,15 @@ var shareParameters = []parameter{
 	}},
 }
 
+// isNone reports whether a value closes a protocol again.
+func isNone(v string) bool { return v == "" || strings.EqualFold(v, "none") }
+
 // setNFSAllow reads addresses and ranges, separated by commas or spaces, and sorts them.
 func setNFSAllow(s *spec, v string) error {
+	if isNone(v) {
+		s.NFSAllow = nil
+		return nil
+	}
 	var ranges []string
 	for word := range strings.FieldsFuncSeq(v, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		prefix, ok := parseRange(word)

@@ -14,7 +14,7 @@ import (
 // Images lists all images of an installation, including those that the operator starts.
 func (p Params) Images() []string {
 	images := []string{p.ProvisionerImage, p.AttacherImage, p.ResizerImage, p.SnapshotterImage, p.SnapshotControllerImage}
-	for _, name := range []string{"operator", "csi", "target", "replica", "ioc", "mover"} {
+	for _, name := range []string{"operator", "csi", "target", "replica", "ioc", "mover", "nfs", "smb"} {
 		images = append(images, p.ImagePrefix+name+":"+p.ImageTag)
 	}
 	return images
@@ -75,7 +75,7 @@ func groupOf(o client.Object) string {
 //
 // Deprecated: render charts/cask with the value networkPolicy.enabled.
 func (p Params) NetworkPolicies(from Peers) []client.Object {
-	peers := map[string][]networkingv1.NetworkPolicyPeer{"cask": from.Metrics, "cask-targets": from.Hosts}
+	peers := map[string][]networkingv1.NetworkPolicyPeer{"cask": from.Metrics, "cask-targets": from.Hosts, "cask-shares": from.Hosts}
 	objects := p.load("cask-network-policies.yaml")
 	for _, o := range objects {
 		if policy, ok := o.(*networkingv1.NetworkPolicy); ok && len(peers[policy.Name]) > 0 {

@@ -5,7 +5,7 @@ import "strings"
 // ShareAccess opens a share to machines outside the cluster. It has no effect on other volumes.
 type ShareAccess struct {
 	// Address ranges, in CIDR notation, that may mount the share with plain NFS 4.1 or 4.2. Their
-	// root user is mapped to nobody.
+	// root user is mapped to the ID 65534.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32

@@ -22,6 +22,8 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/app/nfsd"
 	"github.com/cask-storage/cask/internal/share/ganesha"
+	"github.com/cask-storage/cask/internal/share/layout"
+	"github.com/cask-storage/cask/internal/share/samba"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/internal/sys/secretfile"
 	"github.com/cask-storage/cask/internal/sys/version"
@@ -45,7 +47,7 @@ func main() {
 	args := os.Args[1:]
 	var run func(context.Context, *slog.Logger) error
 	if len(args) > 0 {
-		if define := map[string]container{"nfs": nfsContainer}[args[0]]; define != nil {
+		if define := map[string]container{"nfs": nfsContainer, "smb": smbContainer}[args[0]]; define != nil {
 			run, args = define(f), args[1:]
 		}
 	}
@@ -92,5 +94,16 @@ func nfsContainer(f *flag.FlagSet) func(context.Context, *slog.Logger) error {
 		c.Log = log.With("volume", c.Share.Volume)
 		c.Roster = nfsd.Kube{Config: config, Volume: c.Share.Volume, Pod: os.Getenv("POD_NAME"), Node: os.Getenv("NODE_NAME"), Log: c.Log}.Follow
 		return nfsd.Run(ctx, c)
+	}
+}
+
+func smbContainer(f *flag.FlagSet) func(context.Context, *slog.Logger) error {
+	o := samba.Options{Data: filepath.Join(shareDir, layout.DataDir), RunDir: runDir, Port: v1alpha1.PortSMB,
+		ServingURL: fmt.Sprintf("http://127.0.0.1:%d/serving", v1alpha1.PortHealth)}
+	f.StringVar(&o.Accounts, "accounts", "/accounts", "directory with a file for each user, which has the password")
+	f.StringVar(&o.Owner, "owner", "1000:1000", "`UID:GID` that all accounts act as")
+	return func(ctx context.Context, log *slog.Logger) error {
+		o.Log = log
+		return samba.Run(ctx, o)
 	}
 }

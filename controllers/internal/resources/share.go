@@ -189,6 +189,7 @@ func (s Settings) nfsContainer(v *v1alpha1.Volume, unconfined bool) corev1.Conta
 	c.Env = []corev1.EnvVar{fromField("POD_NAME", "metadata.name"), fromField("NODE_NAME", "spec.nodeName")}
 	c.Ports = []corev1.ContainerPort{port("share", v1alpha1.PortShare), port("health", v1alpha1.PortHealth)}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: authVolume, MountPath: authPath, ReadOnly: true})
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "run-nfs", MountPath: "/tmp"}) // Ganesha tries a lock there
 	c.LivenessProbe, c.ReadinessProbe = probe("/healthz", 10, 6), probe("/readyz", 2, 3)
 	c.SecurityContext.Capabilities.Add = append(c.SecurityContext.Capabilities.Add, "MKNOD")
 	if unconfined {

@@ -26,3 +26,4 @@ DriverInfo:
     pvcDataSource: true
     groupSnapshot: true
     capReadOnlyMany: true
+    RWX: true

@@ -395,7 +395,7 @@ spec:
               nfsAllow:
                 description: |-
                   Address ranges, in CIDR notation, that may mount the share with plain NFS 4.1 or 4.2. Their
-                  root user is mapped to nobody.
+                  root user is mapped to the ID 65534.
                 items:
                   maxLength: 49
                   pattern: ^[0-9a-f.:]+/[0-9]{1,3}$

@@ -144,7 +144,7 @@ func decodeStrictly(doc []byte) (client.Object, error) {
 		return nil, err
 	}
 	kind := o.GroupVersionKind()
-	if slices.Contains([]string{"apiextensions.k8s.io", "monitoring.coreos.com", "cilium.io"}, kind.Group) {
+	if slices.Contains([]string{"apiextensions.k8s.io", "monitoring.coreos.com", "cilium.io", "cdi.kubevirt.io"}, kind.Group) {
 		return o, nil
 	}
 	typed, err := scheme.Scheme.New(kind)

@@ -151,9 +151,16 @@ func TestAdoptionDropsUnknownHosts(t *testing.T) {
 		} else {
 			spec.Writers, b.s.Past.Attached = hosts, []string{"node1"}
 		}
-		b.pass()
-		b.pass()
-		if users := b.s.Volume.Users(); len(users) != 1 || users[0].ID != "b" {
+		var users []v1alpha1.VolumeAttachment
+		for range 2 {
+			plan, _ := b.pass()
+			for _, o := range plan.Update {
+				if v, ok := o.(*v1alpha1.Volume); ok {
+					users = v.Users()
+				}
+			}
+		}
+		if len(users) != 1 || users[0].ID != "b" {
 			t.Errorf("share %t: %v", share, users)
 		}
 	}

@@ -117,7 +117,7 @@ func TestFlagsOfARelease(t *testing.T) {
 			t.Errorf("-o lacks this object of Helm:\n%s", doc)
 		}
 	}
-	if images := generate(t, append(flags, "-images")...); strings.Count(images, "mirror/") != 11 {
+	if images := generate(t, append(flags, "-images")...); strings.Count(images, "mirror/") != 13 {
 		t.Errorf("-images prints\n%s", images)
 	}
 }

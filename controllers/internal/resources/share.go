@@ -125,9 +125,9 @@ func BlocksFileHandles(n *corev1.Node) bool {
 	return runtime.LessThan(version.MustParseGeneric(fixed))
 }
 
-// Share is the Deployment of a share. unconfined turns seccomp off for the NFS server: see
-// BlocksFileHandles. The nodes that it prefers are not part of its hash.
-func (s Settings) Share(v *v1alpha1.Volume, unconfined bool) *appsv1.Deployment {
+// Share is the Deployment of a share in a cluster with these nodes. The nodes that it prefers are
+// not part of its hash.
+func (s Settings) Share(v *v1alpha1.Volume, nodes []corev1.Node) *appsv1.Deployment {
 	labels := VolumeLabels(v.Name, v1alpha1.RoleShare)
 	pod := corev1.PodSpec{
 		ServiceAccountName:            ServiceAccountShare,
@@ -140,7 +140,7 @@ func (s Settings) Share(v *v1alpha1.Volume, unconfined bool) *appsv1.Deployment 
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 		Tolerations: s.tolerations(targetTolerations()),
 		Affinity:    shareAffinity(v, labels),
-		Containers:  []corev1.Container{s.nfsContainer(v, unconfined)},
+		Containers:  []corev1.Container{s.nfsContainer(v, nodes)},
 		Volumes: []corev1.Volume{
 			{Name: "share", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ShareName(v.Name)}}},
 			rootSecretVolume(authVolume, v1alpha1.AuthSecretName(v.Name)),
@@ -184,14 +184,14 @@ func preferTarget(v *v1alpha1.Volume) *corev1.NodeAffinity {
 	return nil
 }
 
-func (s Settings) nfsContainer(v *v1alpha1.Volume, unconfined bool) corev1.Container {
+func (s Settings) nfsContainer(v *v1alpha1.Volume, nodes []corev1.Node) corev1.Container {
 	c := s.shareContainer("nfs", "--volume="+v.Name, "--auth="+authPath)
 	c.Env = []corev1.EnvVar{fromField("POD_NAME", "metadata.name"), fromField("NODE_NAME", "spec.nodeName")}
 	c.Ports = []corev1.ContainerPort{port("share", v1alpha1.PortShare), port("health", v1alpha1.PortHealth)}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: authVolume, MountPath: authPath, ReadOnly: true})
 	c.LivenessProbe, c.ReadinessProbe = probe("/healthz", 10, 6), probe("/readyz", 2, 3)
 	c.SecurityContext.Capabilities.Add = append(c.SecurityContext.Capabilities.Add, "MKNOD")
-	if unconfined {
+	if slices.ContainsFunc(nodes, func(n corev1.Node) bool { return BlocksFileHandles(&n) }) {
 		c.SecurityContext.SeccompProfile = &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeUnconfined}
 	}
 	if v.Spec.Encryption == v1alpha1.EncryptionTLS {

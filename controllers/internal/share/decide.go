@@ -39,7 +39,7 @@ type state struct {
 	pods            []corev1.Pod
 	pools           []v1alpha1.StoragePool // of its replicas
 	bound           bool                   // to a user's claim: see mayOpen
-	unconfined      bool                   // see resources.BlocksFileHandles
+	nodes           []corev1.Node          // the cache's own: read only
 	accountsMissing bool
 	clientAddress   string // the address that a client has got; empty when not known
 	restarting      int    // how many other shares restart for an update
@@ -202,7 +202,7 @@ func isBoundToFormerClaim(pv *corev1.PersistentVolume, claim *corev1.PersistentV
 }
 
 func (p *pass) maintainDeployment() {
-	want, have := p.settings.Share(p.volume, p.unconfined), p.deployment
+	want, have := p.settings.Share(p.volume, p.nodes), p.deployment
 	switch {
 	case have == nil:
 		if p.claim != nil && volumeOfShare(p.claim) == p.volume.Name && len(p.volume.Status.Replicas) > 0 {

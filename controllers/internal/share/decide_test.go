@@ -26,7 +26,7 @@ func serving() state {
 		Clients: v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "n", ID: "c"}}}}
 	v.Status = v1alpha1.VolumeStatus{State: v1alpha1.VolumeHealthy, Conditions: []metav1.Condition{members.AllInSync()}, Replicas: []v1alpha1.VolumeReplica{{ID: "r0", Node: "n"}},
 		Share: &v1alpha1.VolumeShare{Address: "10.0.0.1:4503", Pod: "pod", Node: "n", Clients: []string{"c"}}}
-	s := state{now: time.Now(), volume: v, bound: true, service: settings.ShareService(v), pv: settings.SharePV(v), claim: settings.ShareClaim(v), deployment: settings.Share(v, false)}
+	s := state{now: time.Now(), volume: v, bound: true, service: settings.ShareService(v), pv: settings.SharePV(v), claim: settings.ShareClaim(v), deployment: settings.Share(v, nil)}
 	s.service.Spec.ClusterIP, s.claim.UID, s.pv.Spec.ClaimRef.UID = "10.0.0.1", "claim", "claim"
 	s.pods = []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "pod"},
 		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}}
@@ -35,7 +35,7 @@ func serving() state {
 
 func open(s *state) {
 	s.volume.Spec.Clients, s.volume.Spec.NFSAllow = nil, []string{"192.0.2.0/24"}
-	s.export, s.deployment = settings.ExportService(s.volume), settings.Share(s.volume, false)
+	s.export, s.deployment = settings.ExportService(s.volume), settings.Share(s.volume, nil)
 }
 
 func exited(code int32) func(*state) {

@@ -83,7 +83,7 @@ func (r *Reconciler) readCluster(ctx context.Context, s *state) error {
 	var nodes corev1.NodeList
 	var pools v1alpha1.StoragePoolList
 	err := errors.Join(r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &pools, client.UnsafeDisableDeepCopy))
-	s.unconfined = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return resources.BlocksFileHandles(&n) })
+	s.nodes = nodes.Items
 	s.pools = slices.DeleteFunc(pools.Items, func(pool v1alpha1.StoragePool) bool {
 		return !slices.ContainsFunc(s.volume.Status.Replicas, func(x v1alpha1.VolumeReplica) bool { return x.Pool == pool.Name && x.Leaving == "" })
 	})

@@ -66,7 +66,7 @@ func (r *Reconciler) register(ctx context.Context, mgr ctrl.Manager) error {
 	return b.Complete(r)
 }
 
-// listVolumesOfObject also goes by the name, because labels may have been removed.
+// listVolumesOfObject also uses the name, because labels may have been removed.
 func listVolumesOfObject(_ context.Context, o client.Object) (requests []ctrl.Request) {
 	names := []string{volumeOfShare(o), volumeOfUser(o)}
 	if claim, ok := o.(*corev1.PersistentVolumeClaim); ok {

@@ -73,7 +73,7 @@ unit: ## the parts of test-all that have the unit tests
 
 .PHONY: e2e
 e2e: ## the parts of test-all that have the cluster tests
-	@hack/test-all.sh cluster-disks cluster-faults cluster-rest helm
+	@hack/test-all.sh cluster-disks cluster-faults cluster-shares cluster-rest helm
 
 .PHONY: conformance
 conformance: ## the parts of test-all that have Kubernetes' storage suite
@@ -106,6 +106,10 @@ measure-snapshots: ## what snapshots cost, and PostgreSQL restored from 50 group
 .PHONY: measure-density
 measure-density: ## what attached and sleeping volumes cost, and how long waking takes, on the demo's cluster (ATTACHED=30 SLEEPING=300)
 	@hack/measure.sh 'TestDensity|TestBusyNode' -attached $(or $(ATTACHED),30) -sleeping $(or $(SLEEPING),300)
+
+.PHONY: measure-shares
+measure-shares: ## speed, memory and failover times of a share, on the demo's cluster (FAILOVERS=4)
+	@hack/measure.sh 'TestShareCosts|TestShareNodeLost' -share-rounds 5 -failovers $(or $(FAILOVERS),4)
 
 .PHONY: measure-disks
 measure-disks: setup ## what each engine costs, and the stall when a back end is killed (root; CASK_SPDK_TGT=path of spdk_tgt)
@@ -175,6 +179,16 @@ vm-nvme: ## Debian's kernel against the NVMe/TCP target, in a VM: three to ten m
 vm-attach: ## the attach agent on Linux 6.1 and 6.12, in VMs: up to ten minutes
 	@hack/setup.sh --vm
 	@. hack/lib.sh && like_programs && go test -tags conformance -run TestOnKernels -count 1 -timeout 40m -v ./internal/app/attachd
+
+.PHONY: vm-shares
+vm-shares: ## the tests of shares on the NFS clients of Linux 6.1 and 6.12, in VMs: about ten minutes
+	@hack/setup.sh --vm
+	@. hack/lib.sh && like_programs && go test -tags conformance -count 1 -timeout 60m -v ./test/conformance/share
+
+.PHONY: vm-migrate
+vm-migrate: build-target build-replica build-kubectl-cask ## qemu migrates a guest that checks its writes between two attachments (root; MIGRATIONS=6)
+	@hack/setup.sh --vm
+	@. hack/lib.sh && like_programs && go test -tags conformance -count 1 -timeout 0 -v ./test/conformance/migrate -migrations $(or $(MIGRATIONS),6)
 
 .PHONY: vm-iscsi
 vm-iscsi: ## Debian's kernel and open-iscsi against the iSCSI target, in a VM: three to ten minutes

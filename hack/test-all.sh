@@ -16,6 +16,7 @@ scale          the control plane with 100 and 1,000 volumes, against stand-ins f
 fuzz           each fuzz target for 30 seconds
 cluster-disks  long cluster tests: disks and drains
 cluster-faults long cluster tests: lost nodes, partitions, replacements
+cluster-shares long cluster tests: ReadWriteMany
 cluster-rest   all other cluster tests
 storage-1      the first half of the tests of storage drivers that Kubernetes has
 storage-2      the other half
@@ -31,12 +32,15 @@ node-newest    node-6.1 with the newest kernel of Debian
 faults-newest  faults-6.1, likewise
 vm-targets     Linux in a VM as a host of the NVMe/TCP and iSCSI targets
 vm-attach      the attach agent on two versions of Linux in a VM
+vm-shares      shares on the NFS clients of two versions of Linux in a VM
+vm-migrate     live migrations of a VM between two attachments
 vm-zfs         kernel ZFS in a VM reads what replicas wrote
 vm-zvol        replicas on kernel ZFS in a VM
 vm-power       20 power cuts of a VM that has a whole volume'
 
 DISK_TESTS='Disks|VhostUser|VolumeOnDisks|Drain'
 FAULT_TESTS='Storm|Partition|Node|AllGoesOn|Zones|Replaced|ReplicasOnline|LevelsOnline|OldBackup|Garbage'
+SHARE_TESTS='Share|Writer'
 VM_FAULT_TESTS='Fenced|Shutdown|PowerCut'
 STORAGE_1='multiVolume|snapshottable|Ephemeral-volume'
 
@@ -92,7 +96,8 @@ run_part() {
   fuzz) make_stage fuzz ;;
   cluster-disks) on_cluster cluster_tests -parallel 3 -run "^Test($DISK_TESTS)" ;;
   cluster-faults) on_cluster cluster_tests -parallel 3 -run "^Test($FAULT_TESTS)" ;;
-  cluster-rest) on_cluster cluster_tests -parallel 3 -skip "^Test($DISK_TESTS|$FAULT_TESTS)" ;;
+  cluster-shares) on_cluster cluster_tests -parallel 3 -run "^Test($SHARE_TESTS)" ;;
+  cluster-rest) on_cluster cluster_tests -parallel 3 -skip "^Test($DISK_TESTS|$FAULT_TESTS|$SHARE_TESTS)" ;;
   storage-1) on_cluster stage "Kubernetes' storage suite, first half" storage_suite "$1" -focus "$STORAGE_1" ;;
   storage-2) on_cluster stage "Kubernetes' storage suite, second half" storage_suite "$1" -without "$STORAGE_1" ;;
   helm) on_cluster stage "the Helm chart" helm_tests ;;
@@ -111,7 +116,7 @@ run_part() {
     make_stage vm-iscsi
     ;;
   vm-power) make_stage vm-power POWER_CUTS=20 ;;
-  vm-attach | vm-zfs | vm-zvol) make_stage "$1" ;;
+  vm-attach | vm-shares | vm-migrate | vm-zfs | vm-zvol) make_stage "$1" ;;
   esac
 }
 

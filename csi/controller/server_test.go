@@ -113,7 +113,7 @@ func (f fixture) volume() (v v1alpha1.Volume, exists bool) {
 
 func TestCreateRefusesBeforeItMakes(t *testing.T) {
 	shared := createRequest(nil)
-	shared.VolumeCapabilities[0].AccessMode.Mode = csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER
+	shared.VolumeCapabilities[0].AccessMode.Mode = csi.VolumeCapability_AccessMode_MULTI_NODE_SINGLE_WRITER
 	btrfs := createRequest(nil)
 	btrfs.VolumeCapabilities[0].GetMount().FsType = "btrfs"
 	upper := createRequest(nil)
@@ -126,7 +126,7 @@ func TestCreateRefusesBeforeItMakes(t *testing.T) {
 		parts []string
 	}{
 		"parameter":   {createRequest(map[string]string{"iops": "5"}), []string{`"iops"`, "known parameters are", "consistency"}},
-		"shared":      {shared, []string{"MULTI_NODE_MULTI_WRITER", "ReadWriteOnce"}},
+		"shared":      {shared, []string{"MULTI_NODE_SINGLE_WRITER", "ReadWriteOnce"}},
 		"file system": {btrfs, []string{"btrfs", "ext4"}},
 		"letter case": {upper, []string{`write it as "xfs"`, "csi.storage.k8s.io/fstype"}},
 		"two of them": {twice, []string{`fsType is "xfs"`, `"ext4"`, "csi.storage.k8s.io/fstype"}},

@@ -118,7 +118,7 @@ func testLocks(t *testing.T, a, b *client) {
 	}
 	must(t, x.Close())
 	x = a.open("locks", os.O_RDWR)
-	must(t, set(x, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0))
+	waittest.NoError(t, func() error { return set(x, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0) }) // the kernel's waiter has left a place in the queue
 	refused("a lock of a description", set(y, unix.F_SETLK, unix.F_RDLCK, 0, 1))
 	must(t, x.Close())
 	waittest.NoError(t, func() error { return set(y, unix.F_SETLK, unix.F_RDLCK, 0, 1) })

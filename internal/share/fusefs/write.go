@@ -183,7 +183,6 @@ func (f *FS) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	}
 	h := f.file(in.Fh)
 	return f.status(f.changeCommitted(h, func(call nfs.Call, state nfs.StateID) error {
-		// The commit is for the zeroes at the edges of a hole, which are written like data.
-		return call.Run(nfs.Put(h.node.handle), op(state, nfs.Extent{Offset: in.Offset, Length: in.Length}), nfs.Commit(new(nfs.Verifier)))
+		return call.Run(nfs.Put(h.node.handle), op(state, nfs.Extent{Offset: in.Offset, Length: in.Length}))
 	}))
 }

@@ -119,7 +119,7 @@ func copySmall(to io.Writer, r *bufio.Reader, size int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := to.Write(terminateOwner(record)); err != nil {
+	if _, err := to.Write(mend(record)); err != nil {
 		return err
 	}
 	_, err = r.Discard(size)

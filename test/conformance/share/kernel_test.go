@@ -14,7 +14,7 @@ import (
 	"github.com/cask-storage/cask/test/conformance/vmtest"
 )
 
-var guestFlags = flag.String("guest", "-test.short", "flags of the tests in the guest")
+var guestFlags = flag.String("guest", "", "flags of the tests in the guest")
 
 func TestKernels(t *testing.T) {
 	root, program := repotest.FindRoot(), filepath.Join(t.TempDir(), "share.test")

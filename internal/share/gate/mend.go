@@ -7,18 +7,45 @@ import (
 	"slices"
 )
 
-// NFS 4.1 (RFC 8881).
+// NFS 4.2 (RFC 8881, RFC 7862).
 const (
 	opPutFH, opPutRootFH, opSetAttr, opSequence = 22, 24, 34, 53
+	opCommit, opDeallocate                      = 5, 62
 	attrOwner, attrGroup                        = 36, 37
 )
 
-// terminateOwner appends a NUL to an owner or a group of 4 or 8 digits that ends the attributes
-// of a SETATTR. Ganesha 9.14 parses the number as a C string (name2id). Without padding after it, Ganesha
-// reads on into its heap, and fails or sets another ID. Any other record is returned as it is.
-func terminateOwner(record []byte) []byte {
+// mend works around two faults of Ganesha 9.14. Any other record is returned as it is.
+func mend(record []byte) []byte {
 	c := cursor{record: record, at: 8}
-	if !c.findSetAttr() || !c.endsWithOwner() {
+	countAt, isCompound := c.skipHeader()
+	if !isCompound {
+		return record
+	}
+	switch c.findMainOp() {
+	case opSetAttr:
+		return terminateOwner(c)
+	case opDeallocate:
+		return appendCommit(record, countAt)
+	}
+	return record
+}
+
+// appendCommit makes a hole stable. XFS writes the zeroes at its edges like data, and Ganesha does
+// not sync them. A client has nothing to commit, and so not even its fsync would. It ignores the
+// additional result.
+func appendCommit(record []byte, countAt int) []byte {
+	mended := slices.Concat(record, []byte{0, 0, 0, opCommit}, make([]byte, 12))
+	binary.BigEndian.PutUint32(mended, lastFragment|uint32(len(mended)-4))
+	binary.BigEndian.PutUint32(mended[countAt:], binary.BigEndian.Uint32(record[countAt:])+1)
+	return mended
+}
+
+// terminateOwner appends a NUL to an owner or a group of 4 or 8 digits that ends the attributes
+// of a SETATTR. Ganesha parses the number as a C string (name2id). Without padding after it, Ganesha
+// reads on into its heap, and fails or sets another ID.
+func terminateOwner(c cursor) []byte {
+	record := c.record
+	if !c.endsWithOwner() {
 		return record
 	}
 	lengthAt := c.at
@@ -57,31 +84,33 @@ func (c *cursor) skipOpaque() {
 	c.at += int(length+3) &^ 3
 }
 
-// findSetAttr skips the header of a compound, and the operations that clients put before a SETATTR.
-func (c *cursor) findSetAttr() bool {
+// skipHeader returns where the number of operations is.
+func (c *cursor) skipHeader() (countAt int, isCompound bool) {
 	isCall := c.word() == typeCall
 	c.at += 12 // the versions and the program
-	isCompound := c.word() == 1
+	procedure := c.word()
 	for range 2 { // credential and verifier
 		c.word()
 		c.skipOpaque()
 	}
 	c.skipOpaque() // the tag
-	c.at += 8      // the minor version, and the number of operations
-	for isCall && isCompound {
-		switch c.word() {
+	c.at += 8      // the minor version, and that number
+	return c.at - 4, isCall && procedure == 1
+}
+
+// findMainOp skips the operations that only choose a file.
+func (c *cursor) findMainOp() uint32 {
+	for {
+		switch op := c.word(); op {
 		case opSequence:
 			c.at += 32
 		case opPutFH:
 			c.skipOpaque()
 		case opPutRootFH:
-		case opSetAttr:
-			return true
 		default:
-			return false
+			return op
 		}
 	}
-	return false
 }
 
 // endsWithOwner skips the state and the bitmap, whose highest bit must be that of the owner or the group.

@@ -33,7 +33,7 @@ var references = []reference{
 	{"reasons", "troubleshooting.md", []string{"api/v1alpha1", "authority/kube", "controllers", "csi", "pkg/target", "pkg/volume"}, reasons},
 	{"reasons with the state of a replica", "troubleshooting.md", []string{"api/v1alpha1"}, unhealthy},
 	{"reasons of replicas", "troubleshooting.md", []string{"pkg/replication"}, codes},
-	{"metrics", "metrics.md", []string{"cmd", "controllers", "csi", "internal/app/targetd", "internal/sys/version", "pkg"}, metrics},
+	{"metrics", "metrics.md", []string{"cmd", "controllers", "csi", "internal/app/nfsd", "internal/app/targetd", "internal/sys/version", "pkg"}, metrics},
 }
 
 // TestReference: who looks up a name finds it.

@@ -112,7 +112,7 @@ func TestShare(t *testing.T) {
 	c.check()
 	awaitField(t, time.Minute, theClaim(ns, "data"), "{.status.capacity.storage}", "600Mi")
 	awaitCondition(t, time.Minute, theVolume(v), "ShareReady")
-	must(t, runPlugin(0, []string{"explain", "-n", ns, "data"}, nodes(t)...))
+	pluginSays(t, ns, "explain data", nodes(t)...)
 }
 
 // TestShareCopies: files go from an ordinary claim to a share and back, and a share sleeps.

@@ -20,7 +20,9 @@ func (d *daemon) routes() http.Handler {
 		}
 	})
 	m.HandleFunc("GET /serving", d.holdWhileServing)
-	m.Handle("GET /metrics", promhttp.HandlerFor(d.metrics(), promhttp.HandlerOpts{}))
+	metrics := prometheus.NewRegistry()
+	metrics.MustRegister(prometheus.CollectorFunc(d.collect))
+	m.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	return m
 }
 
@@ -49,21 +51,21 @@ func (d *daemon) holdWhileServing(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *daemon) metrics() *prometheus.Registry {
-	opts := func(name, help string) prometheus.Opts {
-		return prometheus.Opts{Name: name, Help: help, ConstLabels: prometheus.Labels{"volume": d.Share.Volume}}
-	}
-	r := prometheus.NewRegistry()
-	r.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("cask_share_serving", "Whether the NFS server of the share answers.")), d.serving),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("cask_share_connections", "Connections of NFS clients.")),
-			func() float64 { return float64(d.Counts().Connections) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts(opts("cask_share_refused_total", "Connections without the key, a listed ID or an allowed address.")),
-			func() float64 { return float64(d.Counts().Refused) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts(opts("cask_share_server_starts_total", "Starts of the NFS server in this container.")), func() float64 {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			return float64(d.starts)
-		}))
-	return r
+var (
+	labels          = []string{"volume"}
+	servingDesc     = prometheus.NewDesc("cask_share_serving", "Whether the NFS server of the share answers.", labels, nil)
+	connectionsDesc = prometheus.NewDesc("cask_share_connections", "Connections of NFS clients.", labels, nil)
+	refusedDesc     = prometheus.NewDesc("cask_share_refused_total", "Connections without the key, a listed ID or an allowed address.", labels, nil)
+	startsDesc      = prometheus.NewDesc("cask_share_server_starts_total", "Starts of the NFS server in this container.", labels, nil)
+)
+
+func (d *daemon) collect(to chan<- prometheus.Metric) {
+	d.mu.Lock()
+	starts := d.starts
+	d.mu.Unlock()
+	counts, volume := d.Counts(), d.Share.Volume
+	to <- prometheus.MustNewConstMetric(servingDesc, prometheus.GaugeValue, d.serving(), volume)
+	to <- prometheus.MustNewConstMetric(connectionsDesc, prometheus.GaugeValue, float64(counts.Connections), volume)
+	to <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(counts.Refused), volume)
+	to <- prometheus.MustNewConstMetric(startsDesc, prometheus.CounterValue, float64(starts), volume)
 }

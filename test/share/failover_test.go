@@ -213,7 +213,11 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	}
 	must(t, unix.Kill(writer.pid, unix.SIGKILL), unix.Kill(orphan.info().PID, unix.SIGKILL))
 	forced.force()
-	waittest.For(t, "the calls in mounts that have ended return", func() bool { return len(results) == 2 })
+	if !waittest.Until(func() bool { return len(results) == 2 }) {
+		stacks, _ := try(t, exec.Command("sh", "-c", `for s in $(grep -l 'nfs\|fuse' /proc/[0-9]*/task/*/stack); do echo $s; head -14 $s; done`))
+		fmt.Printf("%+v\n%+v\n%s", forced.info(), orphan.info(), stacks) // the clean-up may hang
+		t.Fatal("a call in a mount that has ended does not return")
+	}
 	if <-results == nil || <-results == nil {
 		t.Error("a write has succeeded without a server")
 	}

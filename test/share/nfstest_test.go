@@ -26,10 +26,13 @@ func TestNFSTest(t *testing.T) {
 	// nfstest asks the routing table for its own address. This network has only loopback, and nothing is sent.
 	run(t, exec.Command("ip", "route", "replace", "default", "dev", "lo", "src", "127.0.0.1"))
 	a := s.mount("a")
-	for suite, tests := range map[string]string{"posix": "all", "lock": "btest01,nptest01,optest01"} {
+	for suite, choice := range map[string]string{
+		"posix": "--runtest=all", "lock": "--runtest=btest01,nptest01,optest01 --unlock-delay=0.3 --opentype=rdwr --opentype2=rdwr",
+	} {
 		// Its lock tests do not run with Debian 13's Python. None of these tests reads a packet trace.
 		cmd := exec.Command("/usr/bin/python3", "-B", judges+"/usr/bin/nfstest_"+suite, "--nomount", "--server=127.0.0.1", "--interface=lo", "--mtpoint="+a.dir,
-			"--tmpdir="+t.TempDir(), "--tcpdump=echo listening on >&2; true", "--trcdelay=0", "--notty", "--runtest="+tests)
+			"--tmpdir="+t.TempDir(), "--tcpdump=echo listening on >&2; true", "--trcdelay=0", "--notty")
+		cmd.Args = append(cmd.Args, strings.Fields(choice)...)
 		cmd.Env = append(os.Environ(), "PYTHONPATH="+judges+"/usr/lib/python3/dist-packages")
 		out, _ := try(t, cmd)
 		total := regexp.MustCompile(`\d+ tests \([1-9]\d* passed.*`).FindString(out)

@@ -10,11 +10,12 @@ import (
 // NFS 4.2 (RFC 8881, RFC 7862).
 const (
 	opPutFH, opPutRootFH, opSetAttr, opSequence = 22, 24, 34, 53
-	opCommit, opDeallocate                      = 5, 62
-	attrOwner, attrGroup                        = 36, 37
+	opCommit, opCreate, opDeallocate            = 5, 6, 62
+	attrSize, attrMode, attrOwner, attrGroup    = 4, 33, 36, 37
+	typeDirectory, stateIDSize                  = 2, 16
 )
 
-// mend works around two faults of Ganesha 9.14. Any other record is returned as it is.
+// mend works around three faults of Ganesha 9.14. Any other record is returned as it is.
 func mend(record []byte) []byte {
 	c := cursor{record: record, at: 8}
 	countAt, isCompound := c.skipHeader()
@@ -23,11 +24,36 @@ func mend(record []byte) []byte {
 	}
 	switch c.findMainOp() {
 	case opSetAttr:
+		c.at += stateIDSize
+		c.record = dropIdleStickyBit(c)
 		return terminateOwner(c)
+	case opCreate:
+		if c.word() == typeDirectory {
+			c.skipOpaque() // the name
+			return dropIdleStickyBit(c)
+		}
 	case opDeallocate:
 		return appendCommit(record, countAt)
 	}
 	return record
+}
+
+// dropIdleStickyBit clears the sticky bit of a mode that has no execute bit, where it has no effect.
+// Ganesha takes such a directory for a referral, and then refuses all access to it, chmod too.
+func dropIdleStickyBit(c cursor) []byte {
+	const sticky, execute = 0o1000, 0o111
+	words, low, high := c.word(), c.word(), c.word()
+	if words < 2 || words > 3 || low&^(1<<attrSize) != 0 || bits.TrailingZeros32(high)+32 != attrMode {
+		return c.record
+	}
+	c.at += 4*int(words-2) + 4 + 8*bits.OnesCount32(low) // the rest of the bitmap, the length, and the size
+	mode := c.word()
+	if mode&(sticky|execute) != sticky {
+		return c.record
+	}
+	mended := slices.Clone(c.record)
+	binary.BigEndian.PutUint32(mended[c.at-4:], mode&^sticky)
+	return mended
 }
 
 // appendCommit makes a hole stable. XFS writes the zeroes at its edges like data, and Ganesha does
@@ -113,9 +139,8 @@ func (c *cursor) findMainOp() uint32 {
 	}
 }
 
-// endsWithOwner skips the state and the bitmap, whose highest bit must be that of the owner or the group.
+// endsWithOwner skips the bitmap, whose highest bit must be that of the owner or the group.
 func (c *cursor) endsWithOwner() bool {
-	c.at += 16
 	words := c.word()
 	c.word()
 	highest := 32 + bits.Len32(c.word()) - 1

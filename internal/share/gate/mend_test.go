@@ -33,6 +33,9 @@ func TestMend(t *testing.T) {
 		"a mode like a count": {setAttr(mode|owner, 8, 1, 0x31000000), nil},
 		"a time like digits":  {setAttr(owner|modified, 4, digits, 1, 0, 4, digits), nil},
 		"a name":              {setAttr(owner, 4, 0x726f6f74), nil},
+		"a referral":          {setAttr(mode|owner, 0o1644, 4, digits), setAttr(mode|owner, 0o644, 5, digits, 0)},
+		"a new referral":      {compound(1, opCreate, 2, 1, 0, 2, 0, mode, 4, 0o1600), compound(1, opCreate, 2, 1, 0, 2, 0, mode, 4, 0o600)},
+		"a sticky directory":  {setAttr(mode, 0o1777), nil},
 		"a hole":              {compound(1, hole...), compound(2, append(hole, opCommit, 0, 0, 0)...)},
 		"a write":             {compound(1, 38, 0, 0, 0, 0, 0, 0, 0, 4, digits), nil},
 	} {

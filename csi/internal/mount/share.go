@@ -64,6 +64,6 @@ func FailWaitingCalls(path string, d Device) {
 	defer unix.Close(hold)
 	var st unix.Statx_t
 	if unix.Statx(hold, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &st) == nil && (Device{st.Dev_major, st.Dev_minor}) == d {
-		_ = unix.Unmount(fmt.Sprintf("/proc/self/fd/%d", hold), unix.MNT_FORCE) // EBUSY, because of hold
+		_ = unix.Unmount(fmt.Sprintf("/proc/thread-self/fd/%d", hold), unix.MNT_FORCE) // EBUSY, because of hold
 	}
 }

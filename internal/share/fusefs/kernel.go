@@ -45,6 +45,8 @@ type kernel struct {
 	protocol *fuse.ProtocolServer
 	patience time.Duration
 	conn     *os.File
+	// notifying keeps conn open, because a notification may wait for answers.
+	notifying sync.RWMutex
 
 	mu       sync.Mutex
 	inFlight map[uint64]*request
@@ -148,7 +150,7 @@ func (k *kernel) answer(r *request, in []byte) {
 	case !status.Ok():
 		k.reply(binary.NativeEndian.Uint64(in[uniqueAt:]), unix.EIO)
 	case n > 0:
-		_, _ = k.conn.Write(out.B[:n]) // the file system may be gone
+		k.send(out.B[:n])
 	}
 }
 
@@ -169,7 +171,15 @@ func (k *kernel) reply(unique uint64, errno unix.Errno) {
 
 func (k *kernel) write(message any) {
 	if b, err := binary.Append(nil, binary.NativeEndian, message); err == nil {
-		_, _ = k.conn.Write(b) // the request, the inode or the file system may be gone
+		k.send(b)
+	}
+}
+
+// send avoids File.Write, which admits one caller at a time. A notification waits in the kernel for
+// pages that are being read or written, and so for other calls of send.
+func (k *kernel) send(message []byte) {
+	if raw, err := k.conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _, _ = unix.Write(int(fd), message) }) // the request, the inode or the file system may be gone
 	}
 }
 
@@ -198,7 +208,7 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 func (k *kernel) watch(ctx context.Context) {
-	defer k.conn.Close()
+	defer k.close()
 	for {
 		select {
 		case <-ctx.Done():
@@ -207,6 +217,13 @@ func (k *kernel) watch(ctx context.Context) {
 			k.abandonOverdue(now)
 		}
 	}
+}
+
+// close follows the end of the context, so the requests that a notification waits for fail at once.
+func (k *kernel) close() {
+	k.notifying.Lock()
+	defer k.notifying.Unlock()
+	k.conn.Close()
 }
 
 // abandonOverdue lets processes end while the server is away. Not even SIGKILL ends the wait for a
@@ -244,6 +261,8 @@ func (k *kernel) dropAttributes(n *node) { k.invalidate(n, -1) }
 func (k *kernel) dropCache(n *node) { k.invalidate(n, 0) }
 
 func (k *kernel) invalidate(n *node, from int64) {
+	k.notifying.RLock()
+	defer k.notifying.RUnlock()
 	k.write(struct {
 		fuse.OutHeader
 		fuse.NotifyInvalInodeOut

@@ -1,0 +1,95 @@
+//go:build linux
+
+package share
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// together repeats each step in a goroutine of its own. It aborts a mount that hangs.
+func (c *client) together(span time.Duration, steps ...func() error) {
+	c.t.Helper()
+	end := time.Now().Add(span)
+	hang := time.AfterFunc(span+20*time.Second, func() {
+		c.t.Error("the mount hangs")
+		_ = unix.Unmount(c.dir, unix.MNT_FORCE)
+	})
+	defer hang.Stop()
+	var wg sync.WaitGroup
+	for i, step := range steps {
+		wg.Go(func() {
+			for round := 0; time.Now().Before(end); round++ {
+				if err := step(); err != nil {
+					c.t.Errorf("step %d, round %d: %v", i, round, err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// A lock drops the cached pages, which waits for those that are being read or written.
+func TestLocksWhileOthersUseTheFile(t *testing.T) {
+	t.Parallel()
+	s := newShare(t)
+	a := s.mount("a")
+	a.write("db", strings.Repeat("x", 1<<20))
+	f := a.open("db", os.O_RDWR)
+	defer f.Close()
+	a.together(time.Second,
+		func() error {
+			return errors.Join(lock(f, unix.F_SETLKW, unix.F_WRLCK), lock(f, unix.F_SETLK, unix.F_UNLCK))
+		},
+		func() error { _, err := f.ReadAt(make([]byte, 1<<20), 0); return err },
+		func() error { return writeAt(f, "y", 5000) })
+}
+
+func TestUnlockWritesMappedPages(t *testing.T) {
+	if inGuest {
+		t.Skip("the kernel's client is not the subject")
+	}
+	t.Parallel()
+	s := newShare(t)
+	a := s.mount("a")
+	a.write("mapped", "old")
+	f := a.open("mapped", os.O_RDWR)
+	defer f.Close()
+	page, err := unix.Mmap(int(f.Fd()), 0, 3, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	must(t, err)
+	defer unix.Munmap(page) //nolint:errcheck // it is mapped
+	a.together(100*time.Millisecond, func() error {
+		err := lock(f, unix.F_SETLKW, unix.F_WRLCK)
+		copy(page, "new")
+		return errors.Join(err, lock(f, unix.F_SETLK, unix.F_UNLCK))
+	})
+	expect(t, s.files+"/mapped", "new")
+}
+
+func TestMountEndsWhileAnUnlockWaitsForAPage(t *testing.T) {
+	if inGuest {
+		t.Skip("the kernel's client is not the subject")
+	}
+	t.Parallel()
+	s := newShare(t)
+	a := s.mount("a")
+	a.write("f", "content")
+	f := a.open("f", os.O_RDWR)
+	defer f.Close()
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
+	s.stop()
+	after := func(wait time.Duration, call func()) func() error {
+		return func() error { time.Sleep(wait); call(); return nil }
+	}
+	a.together(100*time.Millisecond,
+		after(0, func() { _ = unix.Fadvise(int(f.Fd()), 0, 7, unix.FADV_WILLNEED); time.Sleep(time.Second) }),
+		after(200*time.Millisecond, func() { _ = lock(f, unix.F_SETLK, unix.F_UNLCK) }),
+		after(400*time.Millisecond, a.force))
+}

@@ -106,6 +106,9 @@ func (f *FS) lock(h *file, owner lockOwner, r nfs.Range) error {
 			l = &locker{Locker: nfs.Locker{Name: owner.name(), Open: n.open.id}, file: h}
 		}
 		if err := call.Run(nfs.Put(n.handle), nfs.Lock(&l.Locker, r)); err != nil {
+			if nfs.IsTransient(err) && !r.Exclusive { // see unlockRange
+				l.held = l.held.sharedIn(r)
+			}
 			return err
 		}
 		if l.held = l.held.with(r); n.lockers == nil {
@@ -127,18 +130,20 @@ func (f *FS) unlock(n *node, owner lockOwner, r nfs.Range) error {
 	return f.withState(n, func(call nfs.Call) error { return f.unlockRange(call, n, n.lockers[owner], r) })
 }
 
+// unlockRange forgets the range even without an answer. The server may have given it to another
+// client before it died, and only that one may reclaim it.
 func (f *FS) unlockRange(call nfs.Call, n *node, l *locker, r nfs.Range) error {
-	if l == nil || len(l.held) == 0 {
+	if l == nil {
 		return nil
 	}
 	if err := f.commitKept(call, n); nfs.IsTransient(err) || nfs.IsStateLost(err) { // the files report any other
 		return err
 	}
-	if err := call.Run(nfs.Put(n.handle), nfs.Unlock(l.State, r)); err != nil {
-		return err
+	err := call.Run(nfs.Put(n.handle), nfs.Unlock(l.State, r))
+	if err == nil || nfs.IsTransient(err) {
+		l.held = l.held.without(r)
 	}
-	l.held = l.held.without(r)
-	return nil
+	return err
 }
 
 // releaseLocks ends all locks of some owners.

@@ -37,3 +37,14 @@ func (all ranges) with(r nfs.Range) (joined ranges) {
 	}
 	return joined
 }
+
+// sharedIn downgrades what is held of r, and adds nothing.
+func (all ranges) sharedIn(r nfs.Range) ranges {
+	next := all
+	for _, have := range all {
+		if part := (nfs.Range{First: max(have.First, r.First), Last: min(have.Last, r.Last)}); part.First <= part.Last {
+			next = next.with(part)
+		}
+	}
+	return next
+}

@@ -1,0 +1,85 @@
+//go:build linux
+
+package share
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// wire is the network between one node and the gate.
+type wire struct {
+	deaf atomic.Bool // replies are lost
+}
+
+func (s *share) mountOver(w *wire, name string) *client {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(s.t, err)
+	s.t.Cleanup(func() { l.Close() })
+	gate := s.Listen
+	go func() {
+		for {
+			near, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go w.carry(near, gate)
+		}
+	}()
+	s.Listen = l.Addr().String()
+	defer func() { s.Listen = gate }()
+	return s.mount(name)
+}
+
+func (w *wire) carry(near net.Conn, gate string) {
+	defer near.Close()
+	far, err := net.Dial("tcp", gate)
+	if err != nil {
+		return
+	}
+	go func() {
+		defer far.Close()
+		_, _ = io.Copy(far, near)
+	}()
+	for b := make([]byte, 64<<10); ; {
+		n, err := far.Read(b)
+		if err != nil {
+			return
+		}
+		if !w.deaf.Load() {
+			_, _ = near.Write(b[:n]) // the other direction notices a failure
+		}
+	}
+}
+
+// The server gives a lock to the next node, and dies before the first has heard that it has let go.
+func TestReleasedLockIsNotReclaimed(t *testing.T) {
+	if inGuest {
+		t.Skip("the kernel's client is not the subject")
+	}
+	t.Parallel()
+	for name, kind := range map[string]int16{"unlock": unix.F_UNLCK, "downgrade": unix.F_RDLCK} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, w := newShare(t), new(wire)
+			first, next := s.mountOver(w, "a").open("f", os.O_RDWR|os.O_CREATE), s.mount("b").open("f", os.O_RDWR)
+			defer first.Close()
+			defer next.Close()
+			defer w.deaf.Store(false)
+			must(t, lock(first, unix.F_SETLK, unix.F_WRLCK))
+			w.deaf.Store(true)
+			released := make(chan error, 1)
+			go func() { released <- lock(first, unix.F_SETLK, kind) }()
+			must(t, lock(next, unix.F_SETLKW, unix.F_RDLCK))
+			s.killGanesha()
+			must(t, writeAt(next, "b", 0))
+			w.deaf.Store(false)
+			must(t, <-released, writeAt(first, "a", 1), writeAt(next, "b", 2))
+		})
+	}
+}

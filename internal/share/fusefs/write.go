@@ -32,13 +32,8 @@ func (f *FS) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fu
 	h := f.file(in.Fh)
 	n, w := h.node, keptWrite{offset: in.Offset, data: slices.Clone(data)}
 	appends := in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&fuse.WRITE_CACHE == 0
-	done := 0
+	done, tooMuch := 0, false
 	err := f.withOpen(h, nfs.ReadWrite, func(call nfs.Call) error {
-		if n.keptBytes > maxKeptOfFile || f.kept.Load() > maxKept {
-			if err := f.commitKept(call, n); err != nil {
-				return err
-			}
-		}
 		if appends { // the kernel's idea of the end may be old. A repeated write keeps its place
 			var a nfs.Attr
 			if err := call.Run(nfs.Put(n.handle), nfs.GetAttr(&a)); err != nil {
@@ -53,8 +48,12 @@ func (f *FS) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fu
 		done, w.data, w.verifier = t.Done, w.data[:t.Done], t.Verifier
 		n.writes = append(n.writes, w)
 		f.countKept(n, int64(done+keptOverhead))
+		tooMuch = n.keptBytes > maxKeptOfFile || f.kept.Load() > maxKept
 		return nil
 	})
+	if tooMuch {
+		err = f.commit(n)
+	}
 	if err == nil && done < len(data) && in.WriteFlags&fuse.WRITE_CACHE != 0 {
 		err = syscall.ENOSPC // the kernel does not continue the write of a mapped page
 	}

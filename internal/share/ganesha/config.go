@@ -14,6 +14,7 @@ import (
 //
 //	Unique_Server_Id      It is the write verifier. The default is the start time in seconds, which can repeat.
 //	Interface_Name        Only the gate may connect. Without an IPv6 address, Ganesha ignores Bind_Addr.
+//	RPC_Ioq_ThrdMax       Each call that waits for the disk keeps a thread and up to 1 MiB. Without a free one, no lease is renewed.
 //	Lease, grace          Grace ends only on a tick of half the lease.
 //	Scope, owner          A client reclaims only from what it takes for the same server.
 //	Expiration, chunks    Samba changes the same files, and the kernel caches them anyway.
@@ -28,7 +29,7 @@ const configuration = `NFS_CORE_PARAM {
 	Unique_Server_Id = %[2]d;
 	Allow_Set_Io_Flusher_Fail = true;
 	RPC_Max_Connections = 2048;
-	RPC_Ioq_ThrdMax = 64;
+	RPC_Ioq_ThrdMax = 256;
 }
 NFSv4 {
 	Minor_Versions = 1, 2;

@@ -5,7 +5,7 @@
 //	what happens                 what Server.Run does
 //	---------------------------  -------------------------------------------------------------
 //	Ganesha ends                 starts the next generation. Clients reclaim in its grace period
-//	it stops answering           kills it after hangTimeout
+//	it stops answering           kills it before leases end that nobody could renew
 //	another server has the lock  waits
 //	the volume does not answer   waits, as the clients do
 //	the file system has failed   kills it, and returns ErrDiskFailed
@@ -48,7 +48,8 @@ const (
 	retryInterval = time.Second
 	startPoll     = 50 * time.Millisecond
 	checkInterval = time.Second
-	hangTimeout   = time.Minute
+	startTimeout  = time.Minute
+	hangTimeout   = 7 * time.Second // nodes renew a lease of 10 s every 2 s
 )
 
 // Phase is what the server does.
@@ -189,7 +190,7 @@ func levelOf(line string) slog.Level {
 // watch reports the phases of a process, and returns when that must end or has ended.
 func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan struct{}) error {
 	var phase Phase
-	for answered, wait := time.Now(), startPoll; ; {
+	for answered, wait, limit := time.Now(), startPoll, startTimeout; ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -205,19 +206,19 @@ func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan
 			return err
 		}
 		if err := s.ping(ctx); err == nil {
-			if answered, wait = time.Now(), checkInterval; phase.Generation == 0 {
+			if answered, wait, limit = time.Now(), checkInterval, hangTimeout; phase.Generation == 0 {
 				phase.Generation = generation
 				s.Changed(phase)
 			}
-		} else if time.Since(answered) > hangTimeout {
-			return fmt.Errorf("no answer for %v: %w", hangTimeout, err)
+		} else if time.Since(answered) > limit {
+			return fmt.Errorf("no answer for %v: %w", limit, err)
 		}
 	}
 }
 
 // ping calls the procedure NULL.
 func (s *Server) ping(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	ctx, cancel := context.WithTimeout(ctx, hangTimeout-checkInterval)
 	defer cancel()
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", s.Address())
 	if err != nil {

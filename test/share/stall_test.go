@@ -1,0 +1,93 @@
+//go:build linux
+
+package share
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestLocksOutlastAStallInTheGracePeriod(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s, w := newShare(t), new(wire)
+	a, files := s.mountOver(w, "a"), make([]*os.File, 200)
+	for i := range files {
+		files[i] = a.open(fmt.Sprint(i), os.O_RDWR|os.O_CREATE)
+		defer files[i].Close()
+		must(t, lock(files[i], unix.F_SETLK, unix.F_WRLCK))
+	}
+	w.deaf.Store(true)
+	s.killGanesha()
+	time.Sleep(3 * time.Second)
+	s.freeze(freeze)
+	w.deaf.Store(false)
+	time.Sleep(30 * time.Second)
+	s.freeze(thaw)
+	for _, f := range files {
+		must(t, writeAt(f, "x", 0))
+	}
+}
+
+func TestLocksOutlastAStallOfABusyShare(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s := newShare(t)
+	held, rival := s.mount("idle").open("f", os.O_RDWR|os.O_CREATE), s.mount("rival").open("f", os.O_RDWR)
+	defer held.Close()
+	defer rival.Close()
+	must(t, lock(held, unix.F_SETLK, unix.F_WRLCK))
+	var files []*os.File
+	for _, name := range []string{"a", "b", "c"} {
+		c := s.mount(name)
+		for i := range 32 {
+			files = append(files, c.open(fmt.Sprint(name, i), os.O_RDWR|os.O_CREATE))
+		}
+	}
+	var wg sync.WaitGroup
+	var over atomic.Bool
+	wg.Go(func() {
+		for ; !over.Load(); time.Sleep(5 * time.Millisecond) {
+			if err := lock(rival, unix.F_SETLK, unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
+				t.Errorf("another node's lock: %v", err)
+				return
+			}
+		}
+	})
+	s.freeze(freeze)
+	for _, f := range files {
+		wg.Go(func() {
+			if err := errors.Join(writeAt(f, "x", 0), f.Close()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	time.Sleep(30 * time.Second)
+	s.freeze(thaw)
+	over.Store(true)
+	wg.Wait()
+	must(t, writeAt(held, "x", 0))
+}
+
+// A server whose threads all wait for the disk renews no lease, and would give locks away afterwards.
+func TestSilentServerEndsWithinTheLease(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s := newShare(t)
+	f := s.mount("a").open("f", os.O_RDWR|os.O_CREATE)
+	defer f.Close()
+	pid := s.findGanesha()
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK), unix.Kill(pid, unix.SIGSTOP))
+	time.Sleep(10 * time.Second)
+	if s.findGanesha() == pid {
+		t.Error("the server is still there")
+	}
+	must(t, writeAt(f, "x", 0))
+}

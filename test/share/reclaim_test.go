@@ -4,6 +4,7 @@ package share
 
 import (
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"sync/atomic"
@@ -14,7 +15,8 @@ import (
 
 // wire is the network between one node and the gate.
 type wire struct {
-	deaf atomic.Bool // replies are lost
+	deaf  atomic.Bool // replies are lost
+	flaky atomic.Bool // connections break at random
 }
 
 func (s *share) mountOver(w *wire, name string) *client {
@@ -49,6 +51,9 @@ func (w *wire) carry(near net.Conn, gate string) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := far.Read(b)
 		if err != nil {
+			return
+		}
+		if w.flaky.Load() && rand.N(200) == 0 {
 			return
 		}
 		if !w.deaf.Load() {

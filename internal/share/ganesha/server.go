@@ -5,7 +5,7 @@
 //	what happens                 what Server.Run does
 //	---------------------------  -------------------------------------------------------------
 //	Ganesha ends                 starts the next generation. Clients reclaim in its grace period
-//	it stops answering           kills it before leases end that nobody could renew
+//	it stops answering           kills it before the leases end, which it does not renew
 //	another server has the lock  waits
 //	the volume does not answer   waits, as the clients do
 //	the file system has failed   kills it, and returns ErrDiskFailed

@@ -5,6 +5,7 @@ package share
 import (
 	"errors"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -79,17 +80,25 @@ func TestMountEndsWhileAnUnlockWaitsForAPage(t *testing.T) {
 	}
 	t.Parallel()
 	s := newShare(t)
-	a := s.mount("a")
-	a.write("f", "content")
-	f := a.open("f", os.O_RDWR)
-	defer f.Close()
-	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
+	forced, killed := s.mount("forced"), s.mount("killed")
+	pid := killed.info().PID
+	ends := map[*client]func(){forced: forced.force, killed: func() { _ = unix.Kill(pid, unix.SIGKILL) }}
+	files := map[*client]*os.File{}
+	for c := range ends {
+		name := strconv.Itoa(len(files))
+		c.write(name, "content")
+		files[c] = c.open(name, os.O_RDWR)
+		defer files[c].Close()
+		must(t, lock(files[c], unix.F_SETLK, unix.F_WRLCK))
+	}
 	s.stop()
 	after := func(wait time.Duration, call func()) func() error {
 		return func() error { time.Sleep(wait); call(); return nil }
 	}
-	a.together(100*time.Millisecond,
-		after(0, func() { _ = unix.Fadvise(int(f.Fd()), 0, 7, unix.FADV_WILLNEED); time.Sleep(time.Second) }),
-		after(200*time.Millisecond, func() { _ = lock(f, unix.F_SETLK, unix.F_UNLCK) }),
-		after(400*time.Millisecond, a.force))
+	for c, f := range files {
+		c.together(100*time.Millisecond,
+			after(0, func() { _ = unix.Fadvise(int(f.Fd()), 0, 7, unix.FADV_WILLNEED); time.Sleep(time.Second) }),
+			after(200*time.Millisecond, func() { _ = lock(f, unix.F_SETLK, unix.F_UNLCK) }),
+			after(400*time.Millisecond, ends[c]))
+	}
 }

@@ -287,6 +287,9 @@ func (a *Agent) remember(t *attachment) {
 		a.wg.Add(1)
 		go a.watch(t) // ends with the child or with a.ctx; Close waits
 	}
+	if t.rec.Path == PathUserNFS {
+		a.wg.Go(func() { a.freeStuckChild(t) }) // likewise
+	}
 }
 
 func (a *Agent) addKernel(ctx context.Context, t *attachment, r Request) error {

@@ -1,0 +1,61 @@
+//go:build linux
+
+package agent
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// killed matches /proc/PID/status of a process whose first thread has ended, or has SIGKILL pending.
+var killed = regexp.MustCompile(`(?m)^(State:\s+Z|SigPnd:\s+\w*[13579bdf]\w\w$)`)
+
+// freeStuckChild runs until a child that serves FUSE is gone. One of its threads may wait in the kernel
+// for a page that the others were to read. If the child is killed then, it cannot end, and so its mount
+// hangs and does not fail.
+func (a *Agent) freeStuckChild(t *attachment) {
+	for wasKilled := false; ; {
+		select {
+		case <-t.gone:
+			return
+		case <-a.ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", t.rec.PID)) // it may be gone
+		isKilled := killed.Match(status)
+		if wasKilled && isKilled {
+			a.opt.Log.Warn("the process that served a share is killed and cannot end: its mount is aborted", "volume", t.rec.Spec.Volume, "err", abortFUSE(t.rec.Device))
+		}
+		wasKilled = isKilled
+	}
+}
+
+// abortFUSE fails all requests of the FUSE file system with a device number 0:N.
+func abortFUSE(device string) error {
+	fs, err := unix.Fsopen("fusectl", unix.FSOPEN_CLOEXEC)
+	if err != nil {
+		return fmt.Errorf("open fusectl: %w", err)
+	}
+	defer unix.Close(fs)
+	if err := unix.FsconfigCreate(fs); err != nil {
+		return fmt.Errorf("create fusectl: %w", err)
+	}
+	root, err := unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("mount fusectl: %w", err)
+	}
+	defer unix.Close(root)
+	abort, err := unix.Openat(root, strings.TrimPrefix(device, "0:")+"/abort", unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("open the connection of %s: %w", device, err)
+	}
+	defer unix.Close(abort)
+	_, err = unix.Write(abort, []byte("1"))
+	return err
+}

@@ -205,6 +205,8 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	go orphan.plugin.Start(t.Context()) //nolint:errcheck // it returns nil
 	writer := start(t, exec.Command("sh", "-c", `exec 3>>"$0"; while echo x >&3; do :; done`, a.path("log")), s.dir+"/log")
 	waittest.For(t, "the writer writes", func() bool { info, err := os.Stat(s.files + "/log"); return err == nil && (info.Size() > 0 || inGuest) })
+	late := a.open("late", os.O_RDWR|os.O_CREATE)
+	must(t, writeAt(late, "x", 0))
 	results := make(chan error, 2)
 	files := []*os.File{forced.open("f", os.O_RDWR|os.O_CREATE), orphan.open("o", os.O_RDWR|os.O_CREATE)}
 	s.stop()
@@ -223,8 +225,12 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	}
 	if !inGuest { // the kernel's client waits until its attachment is ended
 		waittest.For(t, "the killed writer ends", writer.ended)
+		if err := late.Close(); !errors.Is(err, unix.EIO) {
+			t.Errorf("close without a server: %v", err)
+		}
 	}
 	a.force()
+	late.Close()
 	waittest.For(t, "the killed writer ends", writer.ended)
 	for _, c := range []*client{a, forced, orphan} {
 		c.unmount()

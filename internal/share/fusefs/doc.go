@@ -26,8 +26,8 @@
 //	                                       with EIO. Their kept writes are dropped.
 //	the server has forgotten an open file  It is opened again when it is next used.
 //	a commit fails                         The next fsync or close of each descriptor fails.
-//	a call waits for longer than Patience  A signal ends it with EINTR, and close returns. The
-//	                                       call goes on in the background.
+//	a call waits for longer than Patience  A signal ends it with EINTR, and close fails with EIO.
+//	                                       The call goes on in the background.
 //	the context ends                       All calls fail.
 //
 // # Concurrency

@@ -242,8 +242,8 @@ func (k *kernel) abandonOverdue(now time.Time) {
 		switch {
 		case now.Sub(r.began) < k.patience:
 			continue
-		case r.opcode == opFlush:
-			errno = 0
+		case r.opcode == opFlush: // the data is not stable yet, and many programs ignore EINTR from close
+			errno = unix.EIO
 		case !isClosed(r.interrupted) || abandoned >= maxAbandoned:
 			continue
 		}

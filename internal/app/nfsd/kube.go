@@ -4,6 +4,7 @@ package nfsd
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 
@@ -63,16 +65,21 @@ func (k Kube) Follow(ctx context.Context, door Door) error {
 	return nil
 }
 
+// followOnce watches from the version of a list. That of a quiet Volume can be too old for a watch.
 func (k Kube) followOnce(ctx context.Context, door Door) error {
-	v := new(v1alpha1.Volume)
-	if err := k.api.Get().Resource("volumes").Name(k.Volume).Timeout(callTimeout).Do(ctx).Into(v); err != nil {
+	var list v1alpha1.VolumeList
+	o := &metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, k.Volume).String()}
+	if err := k.api.Get().Resource("volumes").VersionedParams(o, metav1.ParameterCodec).Timeout(callTimeout).Do(ctx).Into(&list); err != nil {
 		return err
 	}
-	if err := k.apply(ctx, v, door); err != nil {
+	if len(list.Items) == 0 {
+		return fmt.Errorf("volume %s does not exist", k.Volume)
+	}
+	if err := k.apply(ctx, &list.Items[0], door); err != nil {
 		return err
 	}
-	w, err := k.api.Get().Resource("volumes").VersionedParams(&metav1.ListOptions{Watch: true, ResourceVersion: v.ResourceVersion, TimeoutSeconds: new(int64(watchSeconds)),
-		FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, k.Volume).String()}, metav1.ParameterCodec).Watch(ctx)
+	o.Watch, o.ResourceVersion, o.TimeoutSeconds = true, list.ResourceVersion, new(int64(watchSeconds))
+	w, err := k.api.Get().Resource("volumes").VersionedParams(o, metav1.ParameterCodec).Watch(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,16 +109,25 @@ func (k Kube) apply(ctx context.Context, v *v1alpha1.Volume, door Door) error {
 	if err := door.Restrict(ctx, clients); err != nil || !hasDisk { // the status is the next pod's
 		return err
 	}
-	if v.Status.Share == nil {
-		v.Status.Share = new(v1alpha1.VolumeShare)
-	}
 	s, ids := v.Status.Share, v.Spec.Clients.Admitted()
-	if s.Node != k.Node || !slices.Equal(s.Clients, ids) || s.Pod != k.Pod {
-		s.Pod, s.Node, s.Clients = k.Pod, k.Node, ids
-		if err := k.api.Put().Resource("volumes").Name(k.Volume).SubResource("status").Body(v).Timeout(callTimeout).Do(ctx).Error(); err != nil {
+	if s == nil || s.Node != k.Node || !slices.Equal(s.Clients, ids) || s.Pod != k.Pod {
+		if err := k.publish(ctx, v.ResourceVersion, ids); err != nil {
 			return err
 		}
 	}
 	door.Admit(clients)
 	return nil
+}
+
+// publish uses a patch. An update would drop the fields of a newer release, and so be refused.
+func (k Kube) publish(ctx context.Context, version string, ids []string) error {
+	type object = map[string]any
+	patch, err := json.Marshal(object{
+		"metadata": object{"resourceVersion": version},
+		"status":   object{"share": object{"pod": k.Pod, "node": k.Node, "clients": ids}},
+	})
+	if err != nil {
+		return err
+	}
+	return k.api.Patch(types.MergePatchType).Resource("volumes").Name(k.Volume).SubResource("status").Body(patch).Timeout(callTimeout).Do(ctx).Error()
 }

@@ -3,7 +3,6 @@ package volume
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -184,6 +183,5 @@ func (g gatherer) listPersistentVolumes(ctx context.Context, volume string) ([]c
 	if err := g.api.List(ctx, &all); err != nil {
 		return nil, fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	isShareDisk := func(p corev1.PersistentVolume) bool { return p.Spec.CSI.VolumeHandle == v1alpha1.DiskHandle(volume) } // it goes with the Volume
-	return slices.DeleteFunc(pv.Of(all.Items, volume), isShareDisk), nil
+	return pv.Of(all.Items, volume), nil
 }

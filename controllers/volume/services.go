@@ -26,8 +26,11 @@ import (
 // retryService is how often a Service is requested while its address is not free.
 const retryService = 2 * time.Second
 
-// publishedAddress is the key of the target's address in the publish context of the CSI driver.
-const publishedAddress = "address"
+// findPublishedAddress returns the target's address in a publish context of the CSI driver. Writers
+// and the disks of shares have keys of their own.
+func findPublishedAddress(published map[string]string) string {
+	return cmp.Or(published["address"], published["sharedAddress"], published["diskAddress"])
+}
 
 // readHostAddress finds the address that an attached node has got.
 func (g gatherer) readHostAddress(ctx context.Context, s *State) error {
@@ -36,7 +39,7 @@ func (g gatherer) readHostAddress(ctx context.Context, s *State) error {
 		if err := g.cache.Get(ctx, attachmentKey(blockHandle(s.Volume), a.Node), &va); client.IgnoreNotFound(err) != nil {
 			return err
 		}
-		s.HostAddress = cmp.Or(s.HostAddress, va.Status.AttachmentMetadata[publishedAddress])
+		s.HostAddress = cmp.Or(s.HostAddress, findPublishedAddress(va.Status.AttachmentMetadata))
 	}
 	return nil
 }

@@ -122,3 +122,30 @@ func TestCreateReadWriteMany(t *testing.T) {
 		fixture{T: t}.wantError(err, codes.InvalidArgument, "must authenticate")
 	}
 }
+
+// The clients of a share need its pod to unmount, and the demotion waits for them.
+func TestShareMovesDuringADemotion(t *testing.T) {
+	f := newFixture(t, append(nodes(), made(func(v *v1alpha1.Volume) {
+		v.Labels = map[string]string{v1alpha1.LabelStandby: v1alpha1.PhaseDemoting}
+		v.Spec.Share, v.Spec.Clients = true, v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "a", ID: "c"}}}
+	}))...)
+	disk := v1alpha1.DiskHandle(name)
+	_, err := f.publishAs(disk, "b", writer())
+	f.wantError(err, codes.OK)
+	_, err = f.publishAs(name, "b", manyFiles())
+	f.wantError(err, codes.FailedPrecondition, "another site")
+	f.unpublishFrom(name, "a")
+	f.unpublishFrom(disk, "b")
+	_, err = f.publishAs(disk, "b", writer())
+	f.wantError(err, codes.FailedPrecondition, "another site")
+}
+
+// A node plugin of a release without shares would give the share's pod the root of the file system,
+// and mount it without wsync. Such a plugin requires the key "address".
+func TestOlderNodeRefusesTheDiskOfAShare(t *testing.T) {
+	f := newFixture(t, append(nodes(), made(func(v *v1alpha1.Volume) { v.Spec.Share = true }))...)
+	way, err := f.publishAs(v1alpha1.DiskHandle(name), "a", writer())
+	if err != nil || way.Address == "" || way.Shared || way.Map()["address"] != "" {
+		t.Errorf("%+v, %v", way, err)
+	}
+}

@@ -89,7 +89,8 @@ func (s *Server) nodeExists(ctx context.Context, name string) error {
 // being deleted: an attachment made before that has the operator keep them, and
 // both write only what has not changed since they read it.
 func (s *Server) attach(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.VolumeAttachment) error {
-	if v.Fenced() || v.Withheld() != "" && v.Spec.Attachment == nil {
+	// A demotion waits for the clients of a share, and they need its pod to unmount.
+	if v.Fenced() || v.Withheld() != "" && v.Spec.Attachment == nil && len(v.Spec.Clients) == 0 {
 		return status.Errorf(codes.FailedPrecondition, "volume %s cannot be attached to node %s: %s", v.Name, want.Node, v.WhyWithheld())
 	}
 	if have := v.Spec.Attachment; have != nil {
@@ -164,7 +165,9 @@ func (s *Server) published(ctx context.Context, v *v1alpha1.Volume, own v1alpha1
 	if err != nil {
 		return nil, err
 	}
-	return s.answerPublish(ctx, v, own.Node, describeWay(v, own))
+	way := describeWay(v, own)
+	way.Disk = v.Spec.Share
+	return s.answerPublish(ctx, v, own.Node, way)
 }
 
 // await keeps v current until done, for as long as a publish may take.

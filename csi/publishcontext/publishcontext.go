@@ -31,6 +31,8 @@ type Context struct {
 	Keys string
 	// Shared says that other nodes write to the same block device.
 	Shared bool
+	// Disk says that the attachment is that of a share's pod.
+	Disk bool
 	// TLS says that the connection to a share is encrypted.
 	TLS bool
 }
@@ -51,8 +53,9 @@ const (
 	keyCopy       = "copy"
 	keyKeys       = "keys"
 	keyTLS        = "tls"
-	// keySharedAddress replaces keyAddress, so that a node of a release without Shared refuses the attachment.
+	// These replace keyAddress, so that a node of a release without Shared and Disk refuses the attachment.
 	keySharedAddress = "sharedAddress"
+	keyDiskAddress   = "diskAddress"
 )
 
 // NSID is the one namespace of a volume's subsystem.
@@ -76,6 +79,9 @@ func (c Context) Map() map[string]string {
 	if c.Shared {
 		m[keySharedAddress], m[keyAddress] = c.Address, ""
 	}
+	if c.Disk {
+		m[keyDiskAddress], m[keyAddress] = c.Address, ""
+	}
 	if c.TLS {
 		m[keyTLS] = "true"
 	}
@@ -85,12 +91,13 @@ func (c Context) Map() map[string]string {
 // Parse is the inverse of Map.
 func Parse(m map[string]string) (Context, error) {
 	c := Context{
-		Address: cmp.Or(m[keyAddress], m[keySharedAddress]), NQN: m[keyNQN], Attachment: m[keyAttachment], UID: m[keyUID], Frontend: m[keyFrontend], Authentication: m[keyAuth],
+		Address: cmp.Or(m[keyAddress], m[keySharedAddress], m[keyDiskAddress]), NQN: m[keyNQN], Attachment: m[keyAttachment],
+		UID: m[keyUID], Frontend: m[keyFrontend], Authentication: m[keyAuth],
 		Keys: m[keyKeys], Unused: m[keyUnused] == "true", // in doubt it was used
-		Copy: m[keyCopy] == "true", Shared: m[keySharedAddress] != "", TLS: m[keyTLS] == "true",
+		Copy: m[keyCopy] == "true", Shared: m[keySharedAddress] != "", Disk: m[keyDiskAddress] != "", TLS: m[keyTLS] == "true",
 	}
 	for _, k := range []string{keyAddress, keyNQN, keyNSID, keyAttachment} {
-		if m[k] == "" && (k != keyAddress || !c.Shared) {
+		if m[k] == "" && (k != keyAddress || c.Address == "") {
 			return Context{}, fmt.Errorf("%w: %q is missing; was the volume attached by this driver's controller?", ErrInvalid, k)
 		}
 	}

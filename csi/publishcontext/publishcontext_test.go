@@ -10,6 +10,8 @@ func TestRoundTrip(t *testing.T) {
 	for _, c := range []Context{
 		{Address: "10.0.0.1:4420", NQN: VolumeNQN("pvc-1"), NSID: NSID, Attachment: "A", ReadOnly: true, UID: "u", Authentication: "nodes", Keys: "k", Unused: true},
 		{Address: "[::1]:4420", NQN: "n", NSID: 7, Attachment: "b"},
+		{Address: "a:1", NQN: "n", NSID: 1, Attachment: "c", Shared: true},
+		{Address: "a:1", NQN: "n", NSID: 1, Attachment: "d", Disk: true},
 	} {
 		got, err := Parse(c.Map())
 		if err != nil || got != c {

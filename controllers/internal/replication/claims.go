@@ -91,12 +91,10 @@ func (p *pass) withhold(v *v1alpha1.Volume, value string) bool {
 // attachment is not given back: the node may have cached data that has been overwritten since.
 func (p *pass) checkAttachments() {
 	for _, c := range p.filterClaims(p.isOurs) {
-		if _, nodeFailed := c.volume.Annotations[v1alpha1.AnnotationFenced]; nodeFailed || hasHosts(c.volume) {
-			continue
-		}
 		for i := range p.attachments {
 			a := &p.attachments[i]
-			if a.Status.Attached && a.DeletionTimestamp == nil && ptr.Equal(a.Spec.Source.PersistentVolumeName, &c.pvc.Spec.VolumeName) {
+			attached := a.Status.Attached && a.DeletionTimestamp == nil && ptr.Equal(a.Spec.Source.PersistentVolumeName, &c.pvc.Spec.VolumeName)
+			if attached && !hasHost(c.volume, a.Spec.NodeName) {
 				p.problem(v1alpha1.ReasonStaleAttachment, "no pod can use claim %s until Kubernetes has detached it from node %s; "+
 					"scale the application to zero until VolumeAttachment %s is gone", c.pvc.Name, a.Spec.NodeName, a.Name)
 			}
@@ -104,12 +102,17 @@ func (p *pass) checkAttachments() {
 	}
 }
 
-// hasHosts reports whether the claim's own pods have the volume. The pod of a share does not count.
-func hasHosts(v *v1alpha1.Volume) bool {
-	if v.Spec.Share {
-		return len(v.Spec.Clients) > 0
+// hasHost reports whether the claim's own pods on a node have the volume, or can get it back after a
+// failure of that node. The pod of a share does not count.
+func hasHost(v *v1alpha1.Volume, node string) bool {
+	switch {
+	case v.Spec.Share:
+		return v.Spec.Clients.On(node) != nil
+	case len(v.Spec.Writers) > 0:
+		return v.Spec.Writers.On(node) != nil
 	}
-	return len(v.Attachments()) > 0
+	_, nodeFailed := v.Annotations[v1alpha1.AnnotationFenced]
+	return nodeFailed || len(v.Attachments()) > 0
 }
 
 // dismiss takes a volume out of the Replication. A standby stays withheld.

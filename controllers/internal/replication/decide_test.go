@@ -474,9 +474,29 @@ func TestFencingWithdrawsEveryHost(t *testing.T) {
 			p := new(pass)
 			p.replication, p.st = &v1alpha1.Replication{}, &v1alpha1.ReplicationStatus{}
 			p.withhold(&v1alpha1.Volume{Spec: spec}, phase)
-			if got := hasHosts(p.volumes[0].to); got != stay {
+			if got := hasHost(p.volumes[0].to, "n"); got != stay {
 				t.Errorf("%s, %+v: hosts stay: %t", phase, spec, got)
 			}
 		}
+	}
+}
+
+// A new pod on one node does not cure the stale attachment of another.
+func TestStaleAttachmentAmongSeveralHosts(t *testing.T) {
+	hosts := v1alpha1.Hosts{{VolumeAttachment: v1alpha1.VolumeAttachment{Node: "new", ID: "a"}}}
+	for _, share := range []bool{false, true} {
+		w, a, _ := startSites(t)
+		a.pvcs["data"].Spec.VolumeName = "pv"
+		spec := &a.volumes["data"].Spec
+		if spec.Attachment, spec.Writers = nil, hosts; share {
+			spec.Share, spec.Attachment, spec.Writers, spec.Clients = true, &v1alpha1.VolumeAttachment{Node: "old", ID: "disk"}, nil, hosts
+		}
+		a.recorded = []storagev1.VolumeAttachment{{Status: storagev1.VolumeAttachmentStatus{Attached: true}, Spec: storagev1.VolumeAttachmentSpec{
+			NodeName: "new", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("pv")}}}}
+		w.run(5)
+		a.expect(v1alpha1.PhasePrimary, "Replicating")
+		a.recorded[0].Spec.NodeName = "old"
+		w.run(5)
+		a.expect(v1alpha1.PhasePrimary, v1alpha1.ReasonStaleAttachment)
 	}
 }

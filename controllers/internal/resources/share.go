@@ -138,7 +138,7 @@ func (s Settings) Share(v *v1alpha1.Volume, nodes []corev1.Node) *appsv1.Deploym
 		TerminationGracePeriodSeconds: new(int64(10)),
 		SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(0)), RunAsGroup: new(int64(0)),
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
-		Tolerations: s.tolerations(targetTolerations()),
+		Tolerations: s.tolerations(shareTolerations()),
 		Affinity:    shareAffinity(v, labels),
 		Containers:  []corev1.Container{s.nfsContainer(v, nodes)},
 		Volumes: []corev1.Volume{

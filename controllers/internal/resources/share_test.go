@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
 func TestBlocksFileHandles(t *testing.T) {
@@ -14,6 +16,16 @@ func TestBlocksFileHandles(t *testing.T) {
 		var n corev1.Node
 		if n.Status.NodeInfo.ContainerRuntimeVersion = runtime; BlocksFileHandles(&n) != want {
 			t.Errorf("%q: want %t", runtime, want)
+		}
+	}
+}
+
+// Nothing else moves a share from a node whose kubelet reports that it is not ready.
+func TestShareLeavesANodeThatStaysNotReady(t *testing.T) {
+	d := DefaultSettings().Share(&v1alpha1.Volume{}, nil)
+	for _, x := range d.Spec.Template.Spec.Tolerations {
+		if limited := x.TolerationSeconds != nil; limited != (x.Key == corev1.TaintNodeNotReady) {
+			t.Errorf("toleration of %s is limited: %t", x.Key, limited)
 		}
 	}
 }

@@ -14,6 +14,15 @@ func targetTolerations() []corev1.Toleration {
 	}
 }
 
+// shareTolerations have a share leave a node whose kubelet reports that it is not ready. There the
+// operator moves only pods that were told to end.
+func shareTolerations() []corev1.Toleration {
+	return []corev1.Toleration{
+		{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(60))},
+		{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute},
+	}
+}
+
 // servingMoverTolerations have a mover leave a lost node soon. Kubernetes would wait five minutes,
 // and a second mover does no harm.
 func servingMoverTolerations() []corev1.Toleration {

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 )
 
 // reasonStarting is the reason while nothing has failed. It gets no event.
@@ -45,6 +46,7 @@ func (p *pass) reportPod() {
 	}
 	switch refusal := findPodRefusal(p.deployment); {
 	case slices.ContainsFunc(p.pods, isReady):
+		p.reportWaitingClient()
 	case refusal != "":
 		p.report("PodRefused", "Deployment %s cannot create its pod: %s", p.deployment.Name, refusal)
 	case newest == nil:
@@ -52,6 +54,32 @@ func (p *pass) reportPod() {
 	default:
 		reason, why := explainPod(newest)
 		p.report(reason, "pod %s is not ready: %s; see `kubectl -n %s describe pod %[1]s`", newest.Name, why, newest.Namespace)
+	}
+}
+
+// findWaitingClient returns the node of a client that the ready pod has not admitted, or "".
+func (s state) findWaitingClient() string {
+	if !slices.ContainsFunc(s.pods, isReady) {
+		return ""
+	}
+	for _, c := range s.volume.Spec.Clients {
+		if share := s.volume.Status.Share; c.Fence == "" && (share == nil || !slices.Contains(share.Clients, c.ID)) {
+			return c.Node
+		}
+	}
+	return ""
+}
+
+// reportWaitingClient notices a pod that cannot follow the Volume. Its probe does not: it still
+// serves the clients that it knows.
+func (p *pass) reportWaitingClient() {
+	switch node := p.findWaitingClient(); {
+	case node == "":
+	case p.waitingSince.IsZero() || p.now.Sub(p.waitingSince) < maxAdmission:
+		p.again = retryLater
+	default:
+		p.report("ClientsWaiting", "the share's pod has not admitted node %s: it cannot reach the API server, or waits for the last request of a fenced node; "+
+			"see `kubectl -n %s logs deploy/%s`", node, p.settings.Namespace, resources.ShareName(p.volume.Name))
 	}
 }
 

@@ -26,6 +26,8 @@ const (
 	retryLater = 5 * time.Second
 	// minPodAge keeps a file system that fails at each mount from replacing pods without a pause.
 	minPodAge = 10 * time.Second
+	// maxAdmission is how long a ready pod may take to admit a client. Usually it takes one request.
+	maxAdmission = 15 * time.Second
 )
 
 // state is all that a decision depends on. Objects that do not exist are nil.
@@ -41,9 +43,11 @@ type state struct {
 	bound           bool                   // to a user's claim: see mayOpen
 	nodes           []corev1.Node          // the cache's own: read only
 	accountsMissing bool
-	clientAddress   string // the address that a client has got; empty when not known
-	restarting      int    // how many other shares restart for an update
-	refusal         string // why the API server has refused an object in the last pass
+	clientAddress   string    // the address that a client has got; empty when not known
+	restarting      int       // how many other shares restart for an update
+	diskRecord      string    // the VolumeAttachment by which Kubernetes takes the disk for attached
+	waitingSince    time.Time // since when the ready pod has not admitted all clients; zero if it has
+	refusal         string    // why the API server has refused an object in the last pass
 }
 
 type plan struct {
@@ -205,7 +209,10 @@ func (p *pass) maintainDeployment() {
 	want, have := p.settings.Share(p.volume, p.nodes), p.deployment
 	switch {
 	case have == nil:
-		if p.claim != nil && volumeOfShare(p.claim) == p.volume.Name && len(p.volume.Status.Replicas) > 0 {
+		if p.hasStaleRecord() {
+			p.again = time.Second
+			p.report(reasonStarting, "the share gets a pod when Kubernetes has detached the former one, and VolumeAttachment %s is gone", p.diskRecord)
+		} else if p.claim != nil && volumeOfShare(p.claim) == p.volume.Name && len(p.volume.Status.Replicas) > 0 {
 			p.create = append(p.create, want)
 		}
 	case p.isForeign("Deployment", have), have.DeletionTimestamp != nil:
@@ -220,6 +227,13 @@ func (p *pass) maintainDeployment() {
 	default:
 		p.edits = append(p.edits, repair.Edit{Have: have, Want: want})
 	}
+}
+
+// hasStaleRecord reports a VolumeAttachment whose attachment a Replication has taken. A new pod on its
+// node would keep it, and never be admitted.
+func (s state) hasStaleRecord() bool {
+	_, mayReturn := s.volume.Annotations[v1alpha1.AnnotationFenced]
+	return s.diskRecord != "" && s.volume.Spec.Attachment == nil && !mayReturn
 }
 
 func (p *pass) shouldRestart(have, want *appsv1.Deployment) bool {

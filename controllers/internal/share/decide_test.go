@@ -62,7 +62,9 @@ func describe(p plan) (steps []string) {
 
 func TestDecide(t *testing.T) {
 	type edits = []func(*state)
-	const stop, restart = "[delete *v1.Deployment]", "[update *v1.Deployment]"
+	const start, stop, restart = "[create *v1.Deployment]", "[delete *v1.Deployment]", "[update *v1.Deployment]"
+	stopped := func(s *state) { s.deployment, s.pods, s.volume.Spec.Attachment = nil, nil, nil }
+	unlisted := func(s *state) { s.volume.Status.Share.Clients = nil }
 	unused := func(s *state) { s.volume.Spec.Clients = nil }
 	outdated := func(s *state) { s.deployment.Annotations[resources.AnnotationHash] = "old" }
 	noTurn := func(s *state) { s.restarting = settings.UpdatesAtOnce }
@@ -93,6 +95,12 @@ func TestDecide(t *testing.T) {
 		"update waits":      {edits{outdated, noTurn}, "[]", "Serving"},
 		"update repairs":    {edits{outdated, noTurn, exited(1)}, restart, "CrashLoopBackOff"},
 		"access changed":    {edits{open, noTurn, func(s *state) { s.volume.Spec.NFSAllow = []string{"192.0.2.1/32"} }}, restart, "Serving"},
+		"stale disk":        {edits{stopped, func(s *state) { s.diskRecord = "csi-1" }}, "[]", reasonStarting},
+		"detached disk":     {edits{stopped}, start, reasonStarting},
+		"attached disk":     {edits{func(s *state) { s.deployment, s.pods, s.diskRecord = nil, nil, "csi-1" }}, start, reasonStarting},
+		"new client":        {edits{unlisted}, "[]", "Serving"},
+		"client waits":      {edits{unlisted, func(s *state) { s.waitingSince = s.now.Add(-time.Minute) }}, "[]", "ClientsWaiting"},
+		"client has waited": {edits{func(s *state) { s.waitingSince = s.now.Add(-time.Minute) }}, "[]", "Serving"},
 		"pod refused": {edits{func(s *state) {
 			s.pods, s.deployment.Status.Conditions = nil, []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: corev1.ConditionTrue, Message: "quota"}}
 		}}, "[]", "PodRefused"},

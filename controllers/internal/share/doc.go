@@ -18,6 +18,7 @@
 //	the pod's file system has failed    The pod is deleted, so that the next one mounts it again.
 //	outside access changes              The pod restarts at once.
 //	an image or a setting changes       The pod restarts in its turn (--volume-updates-at-once).
+//	a Replication has taken the disk    The next pod starts after Kubernetes has detached it.
 //	pod and attachment are gone         Its part of status.share is cleared.
 //
 // Concurrency: one pass at a time. decide is pure.

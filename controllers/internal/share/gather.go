@@ -57,7 +57,8 @@ func (r *Reconciler) key(name string) client.ObjectKey {
 
 func (r *Reconciler) gather(ctx context.Context, v *v1alpha1.Volume) (state, error) {
 	s := state{now: time.Now(), volume: v, refusal: r.refusals[v.Name]}
-	for _, read := range []func(context.Context, *state) error{r.readObjects, r.readCluster, r.readUser, r.readClientAddress, r.readAccounts, r.countRestarts} {
+	for _, read := range []func(context.Context, *state) error{r.readObjects, r.readCluster, r.readUser, r.readClientAddress, r.readDiskRecord,
+		r.readAccounts, r.countRestarts, r.trackAdmission} {
 		if err := read(ctx, &s); err != nil {
 			return s, err
 		}
@@ -128,6 +129,35 @@ func (r *Reconciler) readClientAddress(ctx context.Context, s *state) error {
 			break
 		}
 	}
+	return nil
+}
+
+// readDiskRecord looks only before a start.
+func (r *Reconciler) readDiskRecord(ctx context.Context, s *state) error {
+	if s.deployment != nil || !s.isNeeded() {
+		return nil
+	}
+	var all storagev1.VolumeAttachmentList
+	err := r.Client.List(ctx, &all, client.UnsafeDisableDeepCopy)
+	for i := range all.Items {
+		a := &all.Items[i]
+		if a.Status.Attached && a.DeletionTimestamp == nil && a.Name == resources.AttachmentName(v1alpha1.DiskHandle(s.volume.Name), a.Spec.NodeName) {
+			s.diskRecord = a.Name
+		}
+	}
+	return err
+}
+
+// trackAdmission remembers since when a client waits. A new operator starts the time again.
+func (r *Reconciler) trackAdmission(_ context.Context, s *state) error {
+	name := s.volume.Name
+	switch _, known := r.waiting[name]; {
+	case s.findWaitingClient() == "":
+		delete(r.waiting, name)
+	case !known:
+		r.waiting[name] = s.now
+	}
+	s.waitingSince = r.waiting[name]
 	return nil
 }
 

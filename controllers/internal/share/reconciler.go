@@ -38,12 +38,13 @@ type Reconciler struct {
 	Settings resources.Settings
 
 	refusals map[string]string            // by volume: state.refusal
+	waiting  map[string]time.Time         // by volume: state.waitingSince
 	restarts map[string]metav1.ObjectMeta // by name: Deployments as they were updated
 }
 
 // SetupWithManager registers the reconciler when the operator leads.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	r.refusals, r.restarts = map[string]string{}, map[string]metav1.ObjectMeta{}
+	r.refusals, r.waiting, r.restarts = map[string]string{}, map[string]time.Time{}, map[string]metav1.ObjectMeta{}
 	return index.WhenLeading(mgr, "shares", r.register)
 }
 
@@ -145,6 +146,7 @@ func (r *Reconciler) reconcileVolume(ctx context.Context, name string) (again ti
 // their owner, and the operator may not update these two.
 func (r *Reconciler) removeDisk(ctx context.Context, volume string) error {
 	delete(r.refusals, volume)
+	delete(r.waiting, volume)
 	s := state{volume: &v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: volume}}}
 	if err := r.readObjects(ctx, &s); err != nil {
 		return err

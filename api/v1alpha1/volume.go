@@ -26,6 +26,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.writers) || !has(self.attachment) && !has(self.readers) && !(has(self.readOnly) && self.readOnly) && !(has(self.share) && self.share)",message="writers exclude an attachment, readOnly and share"
 // +kubebuilder:validation:XValidation:rule="!(has(self.share) && self.share) || has(self.authentication) && self.authentication == 'nodes' && !(has(self.readOnly) && self.readOnly)",message="a share needs authentication nodes, and cannot be readOnly"
 // +kubebuilder:validation:XValidation:rule="!has(self.clients) || has(self.share) && self.share",message="only a share has clients"
+// +kubebuilder:validation:XValidation:rule="!has(self.clients) || !has(self.encryption) || self.encryption != 'tls' || has(oldSelf.encryption) && oldSelf.encryption == 'tls'",message="encryption cannot become tls while a share has clients, which have mounted it without: stop the pods that use it first"
 type VolumeSpec struct {
 	// Size of the block device that the application sees, in bytes; a multiple of 1Mi. It
 	// can grow at any time. A larger size that the volume has not reached yet can be

@@ -27,6 +27,7 @@ func TestAPI(t *testing.T) {
 	t.Run("pools refused", func(t *testing.T) { refusePoolSpecs(t, c) })
 	t.Run("rollback in use", func(t *testing.T) { refuseRollbackInUse(t, c) })
 	t.Run("strict locality", func(t *testing.T) { strictLocality(t, c) })
+	t.Run("encryption of a share", func(t *testing.T) { shareEncryption(t, c) })
 	t.Run("released by server-side apply", func(t *testing.T) { releasedByApply(t, c) })
 	t.Run("repair request", func(t *testing.T) { repairRequest(t, c) })
 }

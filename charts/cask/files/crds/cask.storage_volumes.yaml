@@ -712,6 +712,10 @@ spec:
                 && self.authentication == ''nodes'' && !(has(self.readOnly) && self.readOnly)'
             - message: only a share has clients
               rule: '!has(self.clients) || has(self.share) && self.share'
+            - message: 'encryption cannot become tls while a share has clients, which
+                have mounted it without: stop the pods that use it first'
+              rule: '!has(self.clients) || !has(self.encryption) || self.encryption
+                != ''tls'' || has(oldSelf.encryption) && oldSelf.encryption == ''tls'''
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,

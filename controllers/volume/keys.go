@@ -95,6 +95,9 @@ func (p *pass) reconcileNodeKeys() {
 		p.again(recheckNewSecret)
 		return
 	}
+	if spec := p.Volume.Spec; holder != "" && spec.Share && spec.IsOpen() {
+		message += ". An open share keeps its own pod, so also close the share meanwhile: remove spec.nfsAllow and spec.smbSecret"
+	}
 	p.finding(v1alpha1.ConditionSecret, metav1.ConditionFalse, reason, message)
 	if holder != "" {
 		p.reportUnreachable(reason, message)

@@ -109,3 +109,16 @@ func TestKeysInTrouble(t *testing.T) {
 		})
 	}
 }
+
+// The pod of an open share is replaced at once, so deleting pods would never end its attachment.
+func TestKeysOfAnOpenShareAreMissing(t *testing.T) {
+	b := newBench(t)
+	spec := &b.s.Volume.Spec
+	spec.Authentication, spec.Share, spec.SMBSecret = v1alpha1.AuthenticationNodes, true, "accounts"
+	b.serve()
+	b.s.Keys, b.s.Volume.Spec.Attachment = Keys{}, &v1alpha1.VolumeAttachment{Node: "node7", ID: "a"}
+	b.settle()
+	if c := meta.FindStatusCondition(b.s.Volume.Status.Conditions, v1alpha1.ConditionSecret); !strings.Contains(c.Message, "close the share") {
+		t.Errorf("the advice does not help: %s", c.Message)
+	}
+}

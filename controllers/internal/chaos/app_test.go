@@ -30,6 +30,8 @@ type app struct {
 	way     *publishcontext.Context // the result of the attachment; Kubernetes never asks again
 	key     string
 	target  *process // that it is connected to
+	share   *process // through which it is connected, if its volume is a share
+	former  string   // the node that it migrates from
 }
 
 func claimObject(name string) *corev1.PersistentVolumeClaim {
@@ -37,10 +39,14 @@ func claimObject(name string) *corev1.PersistentVolumeClaim {
 }
 
 func (w *world) createClaim(name string, replicas int) {
+	w.must(w.api.Create(w.Context(), newClaim(name, replicas)))
+}
+
+func newClaim(name string, replicas int) *corev1.PersistentVolumeClaim {
 	claim := claimObject(name)
 	claim.Spec = corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To(className(replicas)), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(claimSize, resource.BinarySI)}}}
-	w.must(w.api.Create(w.Context(), claim))
+	return claim
 }
 
 // stepApp plays the attacher, the node plugin and the application.
@@ -51,26 +57,28 @@ func (w *world) stepApp(a *app) {
 		a.volume = claim.Spec.VolumeName
 	}
 	switch {
+	case a.former != "" && (a.target != nil || a.leaving || a.paused || !a.runs):
+		w.leaveFormerNode(a)
 	case a.node != "" && (a.leaving || a.paused || !a.runs):
 		w.detach(a)
 	case a.paused || !a.runs || !bound:
 	case a.way == nil:
-		w.attach(a)
-	case a.target == nil || a.target.ended:
+		w.attach(a, a.volume, capabilityOf(&claim))
+	case a.target == nil || a.target.ended || a.share != nil && a.share.ended:
 		w.connect(a)
 	case a.target.target.write(w.Context()):
 		a.acked, a.wrote = a.target.target.writes, time.Now()
 	}
 }
 
-func (w *world) attach(a *app) {
+func (w *world) attach(a *app, handle string, c *csi.VolumeCapability) {
 	if a.node == "" {
 		a.node = w.nodes[len(w.nodes)-1].name // the newest is never being drained
 	}
-	if !w.sidecars.due(a.volume) {
+	if !w.sidecars.due(handle) {
 		return
 	}
-	r, err := w.sidecars.server.ControllerPublishVolume(w.Context(), &csi.ControllerPublishVolumeRequest{VolumeId: a.volume, NodeId: a.node, VolumeCapability: capability})
+	r, err := w.sidecars.server.ControllerPublishVolume(w.Context(), &csi.ControllerPublishVolumeRequest{VolumeId: handle, NodeId: a.node, VolumeCapability: c})
 	if err != nil {
 		return
 	}
@@ -81,21 +89,35 @@ func (w *world) attach(a *app) {
 
 func (w *world) detach(a *app) {
 	a.way, a.target, a.leaving = nil, nil, true
-	if _, err := w.sidecars.server.ControllerUnpublishVolume(w.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: a.volume, NodeId: a.node}); err == nil {
+	if w.unpublish(a.volume, a.node) {
 		a.node, a.leaving = "", false
 	}
 }
 
-// connect reaches the target and reads the volume.
-func (w *world) connect(a *app) {
+func (w *world) unpublish(handle, node string) bool {
+	_, err := w.sidecars.server.ControllerUnpublishVolume(w.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: handle, NodeId: node})
+	return err == nil
+}
+
+// dialTarget returns the target if it admits the application's node.
+func (w *world) dialTarget(a *app) *process {
 	p := w.dial(a.way.Address)
 	if p == nil || p.target == nil || p.target.name != a.volume || !p.target.serving {
-		return
+		return nil
 	}
+	if p.hostKey != a.key || p.target.authority.Admit(w.Context(), publishcontext.HostNQN(a.node, a.way.Attachment)) != nil {
+		return nil
+	}
+	return p
+}
+
+// connect reaches the target and reads the volume.
+func (w *world) connect(a *app) {
 	if a.key == "" { // this test's cache had not seen the Secret yet
 		a.key = w.hostKey(a.volume)
 	}
-	if p.hostKey != a.key || p.target.authority.Admit(w.Context(), publishcontext.HostNQN(a.node, a.way.Attachment)) != nil {
+	p := w.reachTarget(a)
+	if p == nil {
 		return
 	}
 	switch found := p.target.writes; {

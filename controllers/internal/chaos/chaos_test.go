@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	allKinds   = "claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves,bin"
+	allKinds   = "sharing,claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves,bin"
 	shortKinds = "snapshots,unprotected,adoption" // the others wait for grace periods, replace many nodes or have cheaper tests
 )
 
@@ -40,6 +40,8 @@ func (w *world) operate(choices ...func()) {
 func (w *world) playRound(kind string) {
 	background := []func(){w.bounceOperator, w.bounceCSI, w.toggleApp, w.deletePod, w.editVolume}
 	switch kind {
+	case "sharing":
+		w.playSharing(background)
 	case "claims":
 		w.operate(w.replaceApp, w.replaceApp, w.retainVolume)
 		w.operate(background...)

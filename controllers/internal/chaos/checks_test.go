@@ -34,6 +34,7 @@ func (w *world) step() {
 	}
 	w.stepProvisioner()
 	w.stepSnapshotter()
+	w.stepDisks()
 	for _, a := range w.apps {
 		w.stepApp(a)
 		if a.acked > 0 && !w.anyExtent(a, func(c content) bool { return c.Writes >= a.acked }) {
@@ -103,7 +104,7 @@ func (w *world) volumeProblem(a *app, since time.Time) string {
 	switch {
 	case a.runs && a.wrote.Before(since):
 		return fmt.Sprintf("%s cannot write; its volume is %s and says %s", a.claim, v.Status.State, complaints(&v))
-	case !a.runs && a.node != "":
+	case !a.runs && a.node != "", a.former != "":
 		return a.claim + " is still attached"
 	case v.Status.State != v1alpha1.VolumeHealthy || !settled:
 		return fmt.Sprintf("the volume of %s is %s and says %s", a.claim, v.Status.State, complaints(&v))
@@ -180,7 +181,8 @@ func (w *world) leak() (found string) {
 		}
 	}
 	for _, pv := range list(w, &corev1.PersistentVolumeList{}).Items {
-		check(pv.Name, &pv)
+		volume, _ := v1alpha1.ParseHandle(pv.Spec.CSI.VolumeHandle)
+		check(volume, &pv)
 	}
 	for _, l := range []client.ObjectList{&v1alpha1.SnapshotList{}, &corev1.PodList{}, &corev1.ServiceList{}, &corev1.SecretList{}, &appsv1.DeploymentList{}, &policyv1.PodDisruptionBudgetList{}} {
 		w.must(meta.EachListItem(list(w, l), func(item runtime.Object) error {

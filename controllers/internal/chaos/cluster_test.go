@@ -66,7 +66,8 @@ type world struct {
 	sidecars     *sidecars
 	contents     map[types.UID]*snapshotContent // by VolumeSnapshot
 	apps         []*app
-	resting      bool // volumes sleep, so operations must not wait for their pods
+	disks        map[string]*app // of shares, by volume
+	resting      bool            // volumes sleep, so operations must not wait for their pods
 }
 
 // node is a machine with its pool agent.
@@ -80,7 +81,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	ctrl.SetLogger(logr.Discard())
 	cfg, api := apitest.Start(t)
 	cfg.WarningHandler = rest.NoWarnings{}
-	w := &world{T: t, cfg: cfg, api: api, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(),
+	w := &world{T: t, cfg: cfg, api: api, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), disks: map[string]*app{},
 		processes: map[types.UID]*process{}, troubles: map[string]trouble{}, contents: map[types.UID]*snapshotContent{}}
 	w.core = typedcorev1.NewForConfigOrDie(cfg).RESTClient()
 	w.install()
@@ -170,7 +171,7 @@ func (w *world) stopAll() {
 		w.stopOperator()
 	}
 	for _, p := range w.processes {
-		p.target.stop()
+		p.stop()
 	}
 	for _, n := range w.nodes {
 		n.stop()

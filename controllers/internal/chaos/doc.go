@@ -3,7 +3,8 @@
 // These parts are real: the API server with Cask's RBAC, its admission policies and the eviction
 // API; the scheduler; Kubernetes' controllers for Deployments, disruption budgets, garbage
 // collection and PersistentVolumes; the operator; a pool agent for each node, on a directory;
-// the CSI controller; and the code with which a target reads and writes its Volume and Snapshots.
+// the CSI controller; the code with which a target reads and writes its Volume and Snapshots; and
+// that with which a share follows its clients.
 //
 // Stand-ins play the kubelet, the provisioner, the attacher, the snapshotter, the replication and
 // the applications. They know only what the real parts know: a pod needs its Secrets and its

@@ -17,14 +17,21 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 )
 
-// process is the container of a target, a replica or a drain guard.
+// process is the container of a target, a replica, a share or a drain guard.
 type process struct {
 	pod     *corev1.Pod
 	node    *node
 	size    int64 // of its volume
 	ended   bool
-	hostKey string  // that a target has read at its start
-	target  *leader // nil for the others
+	hostKey string       // that a target or a share has read at its start
+	target  *leader      // nil for the others
+	server  *shareServer // the same for a share
+}
+
+func (p *process) stop() {
+	if p.target.stop(); p.server != nil {
+		p.server.stop()
+	}
 }
 
 // trouble keeps the new pods of a replica from working for a while.
@@ -59,7 +66,7 @@ func (w *world) stepKubelets() {
 	}
 	for uid, p := range w.processes {
 		if p.ended = running[uid] != p; p.ended {
-			p.target.stop()
+			p.stop()
 		}
 	}
 	w.processes = running
@@ -81,7 +88,8 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 			w.reportPod(pod, t.phase, false)
 			return nil
 		}
-		if !w.mountable(pod, n) {
+		isShare := pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleShare
+		if !w.mountable(pod, n) || isShare && !w.hasDisk(pod) {
 			w.reportPod(pod, pod.Status.Phase, false)
 			return nil
 		}
@@ -92,6 +100,9 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 		if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleTarget {
 			p.hostKey = w.hostKey(pod.Labels[v1alpha1.LabelVolume])
 			p.target = w.newLeader(pod, p)
+		}
+		if isShare {
+			p.hostKey, p.server = w.hostKey(pod.Labels[v1alpha1.LabelVolume]), w.newServer(pod)
 		}
 	}
 	p.pod = pod

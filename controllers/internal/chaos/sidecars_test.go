@@ -80,7 +80,7 @@ func (w *world) provision(name string, claim *corev1.PersistentVolumeClaim) bool
 	parameters := map[string]string{"csi.storage.k8s.io/pvc/namespace": claim.Namespace, "csi.storage.k8s.io/pvc/name": claim.Name, "csi.storage.k8s.io/pv/name": name}
 	maps.Copy(parameters, class.Parameters)
 	_, err := w.sidecars.server.CreateVolume(w.Context(), &csi.CreateVolumeRequest{Name: name, Parameters: parameters,
-		CapacityRange: &csi.CapacityRange{RequiredBytes: claimSize}, VolumeCapabilities: []*csi.VolumeCapability{capability}})
+		CapacityRange: &csi.CapacityRange{RequiredBytes: claimSize}, VolumeCapabilities: []*csi.VolumeCapability{capabilityOf(claim)}})
 	if code := status.Code(err); err != nil {
 		return code != codes.Unavailable && code != codes.Aborted && code != codes.ResourceExhausted
 	}

@@ -196,11 +196,15 @@ const maxStacked = 16
 // Unmount takes away everything mounted at path; nothing there is no error.
 func Unmount(path string) error {
 	for range maxStacked {
-		_, mounted, err := At(path)
+		m, mounted, err := At(path)
 		if err != nil || !mounted {
 			return err
 		}
-		err = unix.Unmount(path, unix.UMOUNT_NOFOLLOW)
+		if m.isNFS() {
+			err = unmountNFS(path)
+		} else {
+			err = unix.Unmount(path, unix.UMOUNT_NOFOLLOW)
+		}
 		if errors.Is(err, unix.EBUSY) {
 			return fmt.Errorf("unmount %s: %w", path, ErrBusy)
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
@@ -16,8 +17,25 @@ import (
 func (d Device) String() string { return fmt.Sprintf("%d:%d", d.Major, d.Minor) }
 
 // IsShare reports whether the file system is that of a share's client.
-func (m Mount) IsShare() bool {
-	return m.FSType == "fuse.cask-share" || strings.HasPrefix(m.FSType, "nfs")
+func (m Mount) IsShare() bool { return m.FSType == "fuse.cask-share" || m.isNFS() }
+
+func (m Mount) isNFS() bool { return strings.HasPrefix(m.FSType, "nfs") }
+
+// unmountNFS does not wait for a server that is away. The last mount of a file system tells the server
+// that the client leaves, and tries that for minutes. So a clone is the last one.
+func unmountNFS(path string) error {
+	clone, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
+	if err != nil {
+		return fmt.Errorf("clone the mount: %w", err)
+	}
+	err = unix.Unmount(path, unix.UMOUNT_NOFOLLOW)
+	closed := make(chan error, 1)
+	go func() { closed <- unix.Close(clone) }() // ends when the server answers or the kernel gives up
+	select {
+	case <-closed:
+	case <-time.After(time.Second):
+	}
+	return err
 }
 
 // Attach puts a detached mount at path.

@@ -13,10 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestKeptWritesOfManyFilesAreBounded(t *testing.T) {
-	if inGuest {
-		t.Skip("the kernel's client is not the subject")
-	}
+func TestFUSEKeptWritesOfManyFilesAreBounded(t *testing.T) {
 	t.Parallel()
 	s := newShare(t)
 	a, data := s.mount("a"), strings.Repeat("x", 1<<20)

@@ -17,6 +17,8 @@ import (
 var explained = []*regexp.Regexp{
 	// Half of these cases also have O_DIRECTORY. Since Linux 6.4 that is EINVAL with O_CREAT, on any file system.
 	regexp.MustCompile(`when O_EXCL\|O_CREAT is used \(256 passed, 256 failed\)`),
+	// The gate drops the sticky bit of a mode without an execute bit.
+	regexp.MustCompile(`chmod - 256 \w+ permission mode changes failed when setting \(01000\)`),
 }
 
 func TestNFSTest(t *testing.T) {

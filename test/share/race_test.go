@@ -53,10 +53,7 @@ func TestLocksWhileOthersUseTheFile(t *testing.T) {
 		func() error { return writeAt(f, "y", 5000) })
 }
 
-func TestUnlockWritesMappedPages(t *testing.T) {
-	if inGuest {
-		t.Skip("the kernel's client is not the subject")
-	}
+func TestFUSEUnlockWritesMappedPages(t *testing.T) {
 	t.Parallel()
 	s := newShare(t)
 	a := s.mount("a")
@@ -74,10 +71,7 @@ func TestUnlockWritesMappedPages(t *testing.T) {
 	expect(t, s.files+"/mapped", "new")
 }
 
-func TestMountEndsWhileAnUnlockWaitsForAPage(t *testing.T) {
-	if inGuest {
-		t.Skip("the kernel's client is not the subject")
-	}
+func TestFUSEMountEndsWhileAnUnlockWaitsForAPage(t *testing.T) {
 	t.Parallel()
 	s := newShare(t)
 	forced, killed := s.mount("forced"), s.mount("killed")

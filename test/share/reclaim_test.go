@@ -63,10 +63,7 @@ func (w *wire) carry(near net.Conn, gate string) {
 }
 
 // The server gives a lock to the next node, and dies before the first has heard that it has let go.
-func TestReleasedLockIsNotReclaimed(t *testing.T) {
-	if inGuest {
-		t.Skip("the kernel's client is not the subject")
-	}
+func TestFUSEReleasedLockIsNotReclaimed(t *testing.T) {
 	t.Parallel()
 	for name, kind := range map[string]int16{"unlock": unix.F_UNLCK, "downgrade": unix.F_RDLCK} {
 		t.Run(name, func(t *testing.T) {

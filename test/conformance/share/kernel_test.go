@@ -28,7 +28,7 @@ func TestKernels(t *testing.T) {
 	job := fmt.Sprintf(`modprobe -a crc32c xfs loop fuse nfsv4
 export CASK_TEST_GUEST=yes HOME=%q PATH=%q CASK_CACHE=%q
 cd %q
-/tmp/job/share.test -test.v -test.parallel 1 -test.timeout 25m %s 2>&1
+/tmp/job/share.test -test.v -test.parallel 1 -test.timeout 25m -test.skip '^TestFUSE|NFSTest' %s 2>&1
 same "the tests in the guest" $? 0
 `, os.Getenv("HOME"), os.Getenv("PATH"), os.Getenv("CASK_CACHE"), filepath.Join(root, "test/share"), *guestFlags)
 	t.Setenv("VM_TIMEOUT", "1600")

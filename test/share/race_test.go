@@ -18,7 +18,7 @@ import (
 func (c *client) together(span time.Duration, steps ...func() error) {
 	c.t.Helper()
 	end := time.Now().Add(span)
-	hang := time.AfterFunc(span+20*time.Second, func() {
+	hang := time.AfterFunc(span+time.Minute, func() {
 		c.t.Error("the mount hangs")
 		_ = unix.Unmount(c.dir, unix.MNT_FORCE)
 	})

@@ -3,14 +3,19 @@
 package share
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
 	"os"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cask-storage/cask/internal/sys/waittest"
 )
 
 // wire is the network between one node and the gate.
@@ -84,4 +89,31 @@ func TestFUSEReleasedLockIsNotReclaimed(t *testing.T) {
 			must(t, <-released, writeAt(first, "a", 1), writeAt(next, "b", 2))
 		})
 	}
+}
+
+func TestLocksOutlastRestartsInTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	s, w := newShare(t), new(wire)
+	f := s.mountOver(w, "a").open("f", os.O_RDWR|os.O_CREATE)
+	defer f.Close()
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
+	w.deaf.Store(true)
+	for range 3 {
+		starts := s.countInLog("Now IN GRACE")
+		s.killGanesha()
+		waittest.For(t, "the next server has read the records", func() bool { return s.countInLog("Now IN GRACE") > starts })
+		time.Sleep(200 * time.Millisecond)
+	}
+	w.deaf.Store(false)
+	g := s.mount("b").open("f", os.O_RDWR)
+	defer g.Close()
+	if err := lock(g, unix.F_SETLK, unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
+		t.Errorf("another node's lock: %v", err)
+	}
+	must(t, writeAt(f, "x", 0), f.Sync())
+}
+
+func (s *share) countInLog(text string) int {
+	log, _ := os.ReadFile(s.dir + "/log")
+	return bytes.Count(log, []byte(text))
 }

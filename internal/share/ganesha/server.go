@@ -147,7 +147,7 @@ func (s *Server) command(generation uint32) (*exec.Cmd, error) {
 	}
 	blkid, err := s.pinFileSystemID()
 	config := filepath.Join(s.RunDir, "ganesha.conf")
-	if err := errors.Join(err, s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation)), 0o600)); err != nil {
+	if err := errors.Join(err, s.keepUnreclaimed(), s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation)), 0o600)); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(program, "-F", "-x", "-f", config, "-L", "STDOUT", "-p", filepath.Join(s.RunDir, "ganesha.pid"))

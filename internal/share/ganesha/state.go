@@ -50,6 +50,28 @@ func nextGeneration(f *os.File, now time.Time) (uint32, error) {
 	return next, f.Sync()
 }
 
+// keepUnreclaimed lets clients reclaim after a restart within a grace period, in which no lock was given
+// away. Ganesha keeps the records in v4old until that period ends, but without the mark that lets a client
+// reclaim. A record that has no mark now is deleted, so that all in v4old have had one.
+func (s *Server) keepUnreclaimed() error {
+	const record, mark = "*)", "reclaim_complete"
+	current := filepath.Join(s.stateDir(), "v4recov")
+	old, err := filepath.Glob(filepath.Join(s.stateDir(), "v4old", record))
+	for _, path := range old {
+		kept := filepath.Join(current, filepath.Base(path))
+		if err := errors.Join(os.MkdirAll(kept, 0o700), os.WriteFile(filepath.Join(kept, mark), nil, 0o600), os.RemoveAll(path)); err != nil {
+			s.Log.Warn("a client may lose its locks", "err", err) // a full share must start
+		}
+	}
+	all, _ := filepath.Glob(filepath.Join(current, record))
+	for _, path := range all {
+		if _, missing := os.Lstat(filepath.Join(path, mark)); errors.Is(missing, os.ErrNotExist) {
+			err = errors.Join(err, os.RemoveAll(path))
+		}
+	}
+	return err
+}
+
 // forgetOthers deletes the records of clients that will not come back, each of which would make the
 // grace period last in full. A record is a directory with the name of its client.
 func (s *Server) forgetOthers(clients gate.Clients) error {

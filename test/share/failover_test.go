@@ -78,7 +78,7 @@ func increment(f *os.File) error {
 	}
 	text := make([]byte, 20)
 	n, err := f.ReadAt(text, 0)
-	if err != io.EOF { //nolint:errorlint // never wrapped
+	if err != io.EOF {
 		return fmt.Errorf("read %q: %w", text, err)
 	}
 	value, _ := strconv.Atoi(string(text[:n]))
@@ -220,7 +220,7 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 		fmt.Printf("%+v\n%+v\n%s", forced.info(), orphan.info(), stacks) // the clean-up may hang
 		t.Fatal("a call in a mount that has ended does not return")
 	}
-	if <-results == nil || <-results == nil {
+	if first, second := <-results, <-results; first == nil || second == nil {
 		t.Error("a write has succeeded without a server")
 	}
 	if !inGuest { // the kernel's client waits until its attachment is ended

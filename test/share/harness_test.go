@@ -266,7 +266,7 @@ func expect(t testing.TB, path, want string) {
 
 func lock(f *os.File, command int, kind int16) error {
 	for {
-		if err := unix.FcntlFlock(f.Fd(), command, &unix.Flock_t{Type: kind}); err != unix.EINTR { //nolint:errorlint // a raw errno
+		if err := unix.FcntlFlock(f.Fd(), command, &unix.Flock_t{Type: kind}); err != unix.EINTR {
 			return err
 		}
 	}

@@ -108,7 +108,7 @@ func (f *FS) hideIfOpen(dir *node, name string) error {
 	}
 	x, err := f.find(dir, name)
 	if err != nil {
-		return nil //nolint:nilerr // the operation itself reports what is wrong
+		return nil // the operation itself reports what is wrong
 	}
 	f.mu.Lock()
 	n := f.byHandle[x.handle]

@@ -71,7 +71,7 @@ func (k *kernelMount) mount() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(k.life, func() { l.Close() })
+	context.AfterFunc(k.life, func() { _ = l.Close() })
 	k.tasks.Go(func() { k.relay(l) })                         // ends with life
 	k.tasks.Go(func() { k.follower.Follow(k.life, k.nudge) }) // ends with life
 	if err := os.MkdirAll(k.path, 0o700); err != nil {

@@ -31,7 +31,7 @@ import (
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
-// SourcePrefix, the volume's name and ":/" make the source that mount tables show.
+// SourcePrefix starts the source that mount tables show. The volume's name and ":/" follow.
 const SourcePrefix = "cask-share-"
 
 // Mounter has the settings of a node.

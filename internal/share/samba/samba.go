@@ -91,10 +91,10 @@ func (s *server) serveWithNFS(ctx context.Context, client *http.Client) error {
 	if answer.StatusCode != http.StatusOK {
 		return nil
 	}
-	go func() { // ends with the body, or with ctx
-		_, _ = io.Copy(io.Discard, answer.Body)
+	go func(body io.Reader) { // ends with the body, or with ctx
+		_, _ = io.Copy(io.Discard, body)
 		cancel()
-	}()
+	}(answer.Body)
 	defer s.Log.Info("SMB is not served while NFS is not")
 	return s.supervise(ctx)
 }

@@ -216,8 +216,7 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	must(t, unix.Kill(writer.pid, unix.SIGKILL), unix.Kill(orphan.info().PID, unix.SIGKILL))
 	forced.force()
 	if !waittest.Until(func() bool { return len(results) == 2 }) {
-		stacks, _ := try(t, exec.Command("sh", "-c", `for s in $(grep -l 'nfs\|fuse' /proc/[0-9]*/task/*/stack); do echo $s; head -14 $s; done`))
-		fmt.Printf("%+v\n%+v\n%s", forced.info(), orphan.info(), stacks) // the clean-up may hang
+		fmt.Printf("%+v\n%+v\n%s", forced.info(), orphan.info(), kernelStacks(t)) // the clean-up may hang
 		t.Fatal("a call in a mount that has ended does not return")
 	}
 	if first, second := <-results, <-results; first == nil || second == nil {
@@ -238,4 +237,10 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	s.start()
 	_, err := orphan.plugin.NodePublishVolume(t.Context(), orphan.publish)
 	must(t, err)
+}
+
+// kernelStacks shows the threads that wait for a share.
+func kernelStacks(t testing.TB) string {
+	stacks, _ := try(t, exec.Command("sh", "-c", `for s in $(grep -l 'nfs\|fuse' /proc/[0-9]*/task/*/stack); do echo $s; head -14 $s; done`))
+	return stacks
 }

@@ -39,7 +39,7 @@ func TestExtremeAttributes(t *testing.T) {
 	s := newShare(t)
 	a, b := s.mount("a"), s.mount("b")
 	var st unix.Stat_t
-	for _, mode := range []uint32{0o1777, 0o4755, 0o2755, 0o7000, 0} {
+	for _, mode := range []uint32{0o1777, 0o4755, 0o2755, 0o7001, 0} {
 		name := fmt.Sprint("mode", mode)
 		a.write(name, "x")
 		if must(t, unix.Chmod(a.path(name), mode), unix.Stat(b.path(name), &st)); st.Mode&0o7777 != mode {

@@ -19,7 +19,7 @@ func (c *client) together(span time.Duration, steps ...func() error) {
 	c.t.Helper()
 	end := time.Now().Add(span)
 	hang := time.AfterFunc(span+time.Minute, func() {
-		c.t.Error("the mount hangs")
+		c.t.Error("the mount hangs\n", kernelStacks(c.t))
 		_ = unix.Unmount(c.dir, unix.MNT_FORCE)
 	})
 	defer hang.Stop()

@@ -116,9 +116,7 @@ func testLocks(t *testing.T, a, b *client) {
 	if out, ok := try(t, exec.Command("flock", "--timeout=0.3", "--shared", b.path("locks"), "true")); ok {
 		t.Errorf("flock(1) has got the lock: %s", out)
 	}
-	must(t, x.Close())
-	x = a.open("locks", os.O_RDWR)
-	waittest.NoError(t, func() error { return set(x, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0) }) // the kernel's waiter has left a place in the queue
+	must(t, unix.Flock(int(x.Fd()), unix.LOCK_UN), set(x, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0)) // no place in a queue is left
 	refused("a lock of a description", set(y, unix.F_SETLK, unix.F_RDLCK, 0, 1))
 	must(t, x.Close())
 	waittest.NoError(t, func() error { return set(y, unix.F_SETLK, unix.F_RDLCK, 0, 1) })

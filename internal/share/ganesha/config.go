@@ -16,6 +16,7 @@ import (
 //	Interface_Name        Only the gate may connect. Without an IPv6 address, Ganesha ignores Bind_Addr.
 //	RPC_Ioq_ThrdMax       Each call that waits for the disk keeps a thread and up to 1 MiB. Without a free one, no lease is renewed.
 //	Lease, grace          Grace ends only on a tick of half the lease.
+//	Blocking_Locks        Ganesha would reserve a free lock for a waiter, which Linux notices only at its next poll.
 //	Scope, owner          A client reclaims only from what it takes for the same server.
 //	Expiration, chunks    Samba changes the same files, and the kernel caches them anyway.
 const configuration = `NFS_CORE_PARAM {
@@ -39,6 +40,7 @@ NFSv4 {
 	Server_Owner = %[3]q;
 	Only_Numeric_Owners = true;
 	Delegations = false;
+	Blocking_Locks = false;
 	RecoveryBackend = fs;
 	RecoveryRoot = %[4]q;
 }

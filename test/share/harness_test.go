@@ -213,8 +213,12 @@ func (s *share) newNode(name string) *client {
 			AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER}}}
 	s.t.Cleanup(func() {
 		c.force()
-		_ = unix.Unmount(c.dir, unix.MNT_DETACH)
-		_ = unix.Unmount(home+"/staging", unix.MNT_DETACH)
+		for _, path := range []string{c.dir, home + "/staging"} {
+			if last, err := os.OpenFile(path, unix.O_PATH, 0); err == nil {
+				_ = unix.Unmount(path, unix.MNT_DETACH)
+				go last.Close() // Linux 6.1 tries for minutes to end its session
+			}
+		}
 	})
 	return c
 }

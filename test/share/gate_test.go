@@ -108,6 +108,7 @@ func TestFenceWaitsForTheLastRequest(t *testing.T) {
 	b.write("f", "new")
 	waittest.For(t, "the node knows that it is refused", func() bool { return a.info().Link.Refused })
 	a.force()
+	go a.plugin.Start(t.Context()) //nolint:errcheck // it returns nil. Before Linux 6.5 only it ends later calls
 	if err := <-written; err == nil {
 		t.Error("the fenced node's write has succeeded")
 	}

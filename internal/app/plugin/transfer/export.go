@@ -46,7 +46,7 @@ func (c *Cluster) describeShare(ctx context.Context, volume string) string {
 	if c.Get(ctx, client.ObjectKey{Name: volume}, &v) != nil || !v.Spec.Share {
 		return ""
 	}
-	return " It is the XFS of a share: the files are in its directory data."
+	return " It is the file system of a share: the files are in .cask-share/data."
 }
 
 // createTemporary creates an empty disk next to path, which only its owner can read.

@@ -201,6 +201,7 @@ func (s *share) newNode(name string) *client {
 	must(s.t, os.Mkdir(home, 0o755))
 	c := &client{t: s.t, id: rand.Text(), dir: home + "/pod", attacher: agent.NewClient(home + "/run/agent.sock")}
 	cmd := exec.Command("/proc/self/exe", "role-agent", home+"/run")
+	cmd.Env = append(os.Environ(), "GOGC=100") // as in its pod, whatever the compiler was given
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGKILL}
 	start(s.t, cmd, s.dir+"/log")
 	waittest.NoError(s.t, func() error { _, err := c.attacher.List(context.Background()); return err })

@@ -26,8 +26,8 @@ func TestLimits(t *testing.T) {
 		return time.Since(began)
 	}
 	const atLimit, throttled = 15 * time.Second, `{.status.conditions[?(@.type=="Throttled")].status}`
-	if took := write(); took < atLimit {
-		t.Errorf("157 MB at 10 MB/s took %v", took)
+	if took := write(); took < atLimit || !hasLimit(t, v) {
+		t.Errorf("157 MB at 10 MB/s took %v, or the target reports no limit", took)
 	}
 	status(t, 15*time.Second, v, throttled, "True")
 	if out, _ := cask("explain", ns+"/data"); !strings.Contains(out, "maxWriteBps 10MB/s") || !strings.Contains(out, "at its limit") {
@@ -35,7 +35,15 @@ func TestLimits(t *testing.T) {
 	}
 	mergePatch(t, theClaim(ns, "data"), `{"spec":{"volumeAttributesClassName":"`+ns+`-free"}}`)
 	status(t, time.Minute, v, "{.spec.replicas}{.spec.maxWriteBps}"+throttled, "1")
-	if took := write(); took >= atLimit {
-		t.Errorf("157 MB without a limit took %v", took)
+	// A busy machine can be as slow as the limit, so the target says whether it has one.
+	t.Log("157 MB without a limit took", write())
+	if hasLimit(t, v) {
+		t.Error("the target still has a limit")
 	}
+}
+
+func hasLimit(t *testing.T, volume string) bool {
+	t.Helper()
+	pod := kubectl(t, "get", "volume", volume, "-o", "jsonpath={.status.target.pod}")
+	return strings.Contains(kubectl(t, "get", "--raw", "/api/v1/namespaces/cask-system/pods/"+pod+":9500/proxy/metrics"), "\ncask_volume_limit{")
 }

@@ -73,6 +73,15 @@ func (all Hosts) Attachments() (list []VolumeAttachment) {
 	return list
 }
 
+// Hosts returns the list that a node joins to use a ReadWriteMany volume: the clients of a share, or
+// else the writers.
+func (v *Volume) Hosts() *Hosts {
+	if v.Spec.Share {
+		return &v.Spec.Clients
+	}
+	return &v.Spec.Writers
+}
+
 // Users lists the attachments of the nodes whose pods use the volume: the clients of a share, or
 // else its Attachments.
 func (v *Volume) Users() []VolumeAttachment {

@@ -82,7 +82,7 @@ func wasWithdrawnFrom(node string) func(v1alpha1.Volume) bool {
 		if ok && kept.Node == node {
 			return true
 		}
-		entry := hostsOf(&v).On(node)
+		entry := v.Hosts().On(node)
 		return entry != nil && entry.Fence != ""
 	}
 }

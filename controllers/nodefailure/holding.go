@@ -19,14 +19,6 @@ type holding struct {
 
 func (h holding) isShareDisk() bool { return h.handle != h.volume.Name }
 
-// hostsOf returns the list that has the entries of a Volume's nodes.
-func hostsOf(v *v1alpha1.Volume) *v1alpha1.Hosts {
-	if v.Spec.Share {
-		return &v.Spec.Clients
-	}
-	return &v.Spec.Writers
-}
-
 // attachmentHandle is the volume handle that spec.attachment belongs to.
 func attachmentHandle(v *v1alpha1.Volume) string {
 	if v.Spec.Share {
@@ -64,7 +56,7 @@ func (s *State) listHoldings(recorded records) []holding {
 }
 
 // entryOf returns the node's entry among the writers or clients, or nil.
-func (s *State) entryOf(v *v1alpha1.Volume) *v1alpha1.VolumeHost { return hostsOf(v).On(s.Node.Name) }
+func (s *State) entryOf(v *v1alpha1.Volume) *v1alpha1.VolumeHost { return v.Hosts().On(s.Node.Name) }
 
 // isAdmitted reports whether the spec lets the node connect.
 func (s *State) isAdmitted(h holding) bool {
@@ -115,7 +107,7 @@ type HostChange struct {
 }
 
 func (c HostChange) apply(v *v1alpha1.Volume) error {
-	hosts := hostsOf(v)
+	hosts := v.Hosts()
 	entry := hosts.On(c.Node)
 	switch {
 	case entry == nil:

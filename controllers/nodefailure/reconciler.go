@@ -62,7 +62,7 @@ func listUsers(o client.Object) (nodes []string) {
 	if kept, ok := Kept(v); ok {
 		nodes = append(nodes, kept.Node)
 	}
-	for _, h := range *hostsOf(v) {
+	for _, h := range *v.Hosts() {
 		nodes = append(nodes, h.Node)
 	}
 	return nodes

@@ -32,14 +32,6 @@ func (w *wanted) forSeveralWriters(caps []*csi.VolumeCapability) error {
 	return nil
 }
 
-// hostsOf returns the list that a node joins, and its limit.
-func hostsOf(v *v1alpha1.Volume) (*v1alpha1.Hosts, int) {
-	if v.Spec.Share {
-		return &v.Spec.Clients, v1alpha1.MaxClients
-	}
-	return &v.Spec.Writers, v1alpha1.MaxWriters
-}
-
 // update repeats an edit after a conflict, for which the status of a busy volume gives many occasions.
 func (s *Server) update(ctx context.Context, v *v1alpha1.Volume, edit func() (changed bool, err error)) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
@@ -62,7 +54,7 @@ func (s *Server) update(ctx context.Context, v *v1alpha1.Volume, edit func() (ch
 // addHost returns the node's attachment. One that was fenced is never used again.
 func (s *Server) addHost(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.VolumeAttachment) (v1alpha1.VolumeAttachment, error) {
 	err := s.update(ctx, v, func() (bool, error) {
-		hosts, _ := hostsOf(v)
+		hosts := v.Hosts()
 		if have := hosts.On(want.Node); have != nil && have.Fence == "" && !v.Fenced() {
 			want.ID = have.ID
 			return false, attached(v.Name, have.VolumeAttachment, want)
@@ -81,7 +73,10 @@ func (s *Server) addHost(ctx context.Context, v *v1alpha1.Volume, want v1alpha1.
 }
 
 func (s *Server) checkNewHost(ctx context.Context, v *v1alpha1.Volume, node string) error {
-	hosts, limit := hostsOf(v)
+	hosts, limit := v.Hosts(), v1alpha1.MaxWriters
+	if v.Spec.Share {
+		limit = v1alpha1.MaxClients
+	}
 	switch _, withdrawn := v.Annotations[v1alpha1.AnnotationFenced]; {
 	case v.Withheld() != "":
 		return status.Errorf(codes.FailedPrecondition, "volume %s cannot be attached to node %s: %s", v.Name, node, v.WhyWithheld())
@@ -99,7 +94,7 @@ func (s *Server) checkNewHost(ctx context.Context, v *v1alpha1.Volume, node stri
 // removeHost takes the volume from a node, or from all if none is named.
 func (s *Server) removeHost(ctx context.Context, v *v1alpha1.Volume, node string) error {
 	return s.update(ctx, v, func() (bool, error) {
-		hosts, _ := hostsOf(v)
+		hosts := v.Hosts()
 		before := len(*hosts)
 		*hosts = slices.DeleteFunc(*hosts, func(h v1alpha1.VolumeHost) bool { return node == "" || h.Node == node })
 		return len(*hosts) != before, nil

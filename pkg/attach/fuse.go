@@ -12,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/sys/mountfd"
 	"github.com/cask-storage/cask/pkg/block"
 )
 
@@ -202,39 +203,11 @@ func mountDetached(name string) (conn, root int, err error) {
 	if err != nil {
 		return -1, -1, fmt.Errorf("open /dev/fuse: %w", err)
 	}
-	root, err = mountConn(conn, name)
+	root, err = mountfd.New("fuse", unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC, "source=cask:"+name, "subtype=cask",
+		"fd="+strconv.Itoa(conn), "rootmode=40000", "user_id=0", "group_id=0", "max_read="+strconv.Itoa(maxRequest), "allow_other")
 	if err != nil {
 		_ = unix.Close(conn)
 		return -1, -1, fmt.Errorf("mount FUSE for volume %s (CAP_SYS_ADMIN and Linux 5.8 are needed): %w", name, err)
 	}
 	return conn, root, nil
-}
-
-func mountConn(conn int, name string) (root int, err error) {
-	fs, err := unix.Fsopen("fuse", unix.FSOPEN_CLOEXEC)
-	if err != nil {
-		return -1, fmt.Errorf("fsopen: %w", err)
-	}
-	defer unix.Close(fs)
-	for _, kv := range [][2]string{
-		{"source", "cask:" + name}, {"subtype", "cask"},
-		{"fd", strconv.Itoa(conn)}, {"rootmode", "40000"}, {"user_id", "0"}, {"group_id", "0"},
-		{"max_read", strconv.Itoa(maxRequest)},
-	} {
-		if err := unix.FsconfigSetString(fs, kv[0], kv[1]); err != nil {
-			return -1, fmt.Errorf("fsconfig %s=%s: %w", kv[0], kv[1], err)
-		}
-	}
-	if err := unix.FsconfigSetFlag(fs, "allow_other"); err != nil {
-		return -1, fmt.Errorf("fsconfig allow_other: %w", err)
-	}
-	if err := unix.FsconfigCreate(fs); err != nil {
-		return -1, fmt.Errorf("fsconfig create: %w", err)
-	}
-	attrs := unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV | unix.MOUNT_ATTR_NOEXEC
-	root, err = unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, attrs)
-	if err != nil {
-		return -1, fmt.Errorf("fsmount: %w", err)
-	}
-	return root, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/sys/mountfd"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
@@ -203,13 +204,5 @@ func (k *kernelMount) awaitEnd() {
 // shutDown makes all I/O on a mount fail for good. Linux can do that from 6.5 on. The file is visible
 // only in a sysfs of the mount's network namespace.
 func shutDown(mount unix.Statx_t) {
-	sysfs, err := mountDetached("sysfs")
-	if err != nil {
-		return
-	}
-	defer sysfs.Close()
-	if f, err := unix.Openat(int(sysfs.Fd()), fmt.Sprintf("fs/nfs/%d:%d/shutdown", mount.Dev_major, mount.Dev_minor), unix.O_WRONLY|unix.O_CLOEXEC, 0); err == nil {
-		_, _ = unix.Write(f, []byte("1"))
-		_ = unix.Close(f)
-	}
+	_ = mountfd.Trigger("sysfs", fmt.Sprintf("fs/nfs/%d:%d/shutdown", mount.Dev_major, mount.Dev_minor)) // an older kernel lacks it
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/cask-storage/cask/internal/share/fusefs"
 	"github.com/cask-storage/cask/internal/share/link"
 	"github.com/cask-storage/cask/internal/share/nfs"
+	"github.com/cask-storage/cask/internal/sys/mountfd"
 	"github.com/cask-storage/cask/pkg/attach/agent"
 )
 
@@ -130,37 +131,10 @@ func mountFUSE(source string) (conn, root *os.File, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("open /dev/fuse: %w", err)
 	}
-	root, err = mountDetached("fuse", "source="+source, "subtype=cask-share", "fd="+strconv.Itoa(dev), "rootmode=40000", "user_id=0", "group_id=0",
+	mount, err := mountfd.New("fuse", unix.MOUNT_ATTR_NODEV, "source="+source, "subtype=cask-share", "fd="+strconv.Itoa(dev), "rootmode=40000", "user_id=0", "group_id=0",
 		"max_read="+strconv.Itoa(nfs.MaxData), "allow_other", "default_permissions")
 	if err != nil {
 		return nil, nil, errors.Join(err, unix.Close(dev))
 	}
-	return os.NewFile(uintptr(dev), "/dev/fuse"), root, nil // only a mounted connection can be polled
-}
-
-// mountDetached returns the root of a new mount that has no place yet.
-func mountDetached(fsType string, options ...string) (*os.File, error) {
-	fs, err := unix.Fsopen(fsType, unix.FSOPEN_CLOEXEC)
-	if err != nil {
-		return nil, fmt.Errorf("file system %s: %w", fsType, err)
-	}
-	defer unix.Close(fs)
-	for _, option := range options {
-		if key, value, hasValue := strings.Cut(option, "="); hasValue {
-			err = unix.FsconfigSetString(fs, key, value)
-		} else {
-			err = unix.FsconfigSetFlag(fs, key)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("option %s of %s: %w", option, fsType, err)
-		}
-	}
-	if err := unix.FsconfigCreate(fs); err != nil {
-		return nil, fmt.Errorf("mount %s: %w", fsType, err)
-	}
-	root, err := unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, unix.MOUNT_ATTR_NODEV)
-	if err != nil {
-		return nil, fmt.Errorf("mount %s: %w", fsType, err)
-	}
-	return os.NewFile(uintptr(root), fsType), nil
+	return os.NewFile(uintptr(dev), "/dev/fuse"), os.NewFile(uintptr(mount), "fuse"), nil // only a mounted connection can be polled
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/cask-storage/cask/internal/sys/mountfd"
 )
 
 // killed matches /proc/PID/status of a process whose first thread has ended, or has SIGKILL pending.
@@ -38,24 +38,5 @@ func (a *Agent) freeStuckChild(t *attachment) {
 
 // abortFUSE fails all requests of the FUSE file system with a device number 0:N.
 func abortFUSE(device string) error {
-	fs, err := unix.Fsopen("fusectl", unix.FSOPEN_CLOEXEC)
-	if err != nil {
-		return fmt.Errorf("open fusectl: %w", err)
-	}
-	defer unix.Close(fs)
-	if err := unix.FsconfigCreate(fs); err != nil {
-		return fmt.Errorf("create fusectl: %w", err)
-	}
-	root, err := unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("mount fusectl: %w", err)
-	}
-	defer unix.Close(root)
-	abort, err := unix.Openat(root, strings.TrimPrefix(device, "0:")+"/abort", unix.O_WRONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("open the connection of %s: %w", device, err)
-	}
-	defer unix.Close(abort)
-	_, err = unix.Write(abort, []byte("1"))
-	return err
+	return mountfd.Trigger("fusectl", strings.TrimPrefix(device, "0:")+"/abort")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -213,6 +214,8 @@ func refusals(f fixture) {
 	f.want(errorOf(f.List(f.ctx, bucket.ListOptions{})), bucket.ErrDenied)
 	f.proxy.SetFaults(nil)
 	f.want(f.Put(f.ctx, "a", data[:10], ifAbsent), nil)
+	f.want(f.Put(f.ctx, "a", data, ifAbsent), bucket.ErrExists)
+	f.failObject(http.MethodPut, slices.Repeat([]s3test.Fault{s3test.Cut}, 10)...) // the reset overtakes each refusal
 	f.want(f.Put(f.ctx, "a", data, ifAbsent), bucket.ErrExists)
 	f.failObject(http.MethodDelete, s3test.Deny)
 	f.want(f.Delete(f.ctx, "a"), bucket.ErrDenied)

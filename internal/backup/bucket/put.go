@@ -61,6 +61,10 @@ func (s *S3) upload(ctx context.Context, key string, data []byte, options PutOpt
 	attempts := 0
 	err = s.retry(ctx, func(ctx context.Context, x *exchange) error {
 		attempts++
+		// A store may refuse a taken key in the middle of a large body, and its reset then overtakes the answer.
+		if attempts > 1 && options.IfAbsent && len(data) >= minAskFirstSize && s.isKnownToExist(ctx, key) {
+			return &failure{class: ErrExists}
+		}
 		x.stall *= time.Duration(1 + 2*min(len(data), socketBufferSize)/socketBufferSize)
 		body := &upload{data: bytes.NewReader(data)}
 		defer body.takeBack()
@@ -79,6 +83,12 @@ func (s *S3) upload(ctx context.Context, key string, data []byte, options PutOpt
 		err = markUnknown(err)
 	}
 	return version, err
+}
+
+// isKnownToExist asks once. False may also mean that the store did not answer.
+func (s *S3) isKnownToExist(ctx context.Context, key string) bool {
+	info, err := s.client.StatObject(ctx, s.location.Bucket, s.fullKey(key), minio.StatObjectOptions{})
+	return err == nil && info.ETag != ""
 }
 
 // markUnknown adds ErrUnavailable to an error that comes after a write may have happened.

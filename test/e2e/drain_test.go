@@ -16,12 +16,12 @@ func drain(t *testing.T, node, v string, within time.Duration) error {
 	return drainSelected(t, node, "cask.storage/volume="+v, within)
 }
 
-func drainSelected(t *testing.T, node, selector string, within time.Duration) error {
+func drainSelected(t *testing.T, node, selector string, within time.Duration, flags ...string) error {
 	t.Helper()
 	t.Cleanup(func() { _, _ = try("", "uncordon", node) })
 	start := time.Now()
-	_, err := try("", "drain", node, "--ignore-daemonsets", "--delete-emptydir-data",
-		"--pod-selector="+selector, "--timeout="+within.String())
+	_, err := try("", append([]string{"drain", node, "--ignore-daemonsets", "--delete-emptydir-data",
+		"--pod-selector=" + selector, "--timeout=" + within.String()}, flags...)...)
 	t.Logf("drain of %s: %v after %v", node, err, time.Since(start).Round(time.Second))
 	return err
 }

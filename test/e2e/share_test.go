@@ -217,7 +217,7 @@ func moveShareTo(t *testing.T, volume, node string) {
 	kubectl(t, append([]string{"cordon"}, others...)...)
 	defer kubectl(t, append([]string{"uncordon"}, others...)...)
 	startDeletion(t, thePod("cask-system", getField(t, theVolume(volume), "{.status.share.pod}")))
-	awaitField(t, 2*time.Minute, theVolume(volume), "{.status.share.node}", node)
+	awaitField(t, 5*time.Minute, theVolume(volume), "{.status.share.node}", node) // it may be a VM
 }
 
 // TestShareNodeLost: the share's node is cut off, or loses power. With -failovers it measures more often.

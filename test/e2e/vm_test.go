@@ -104,11 +104,16 @@ func bothPaths(t *testing.T, ofLog map[string]string) (ns string) {
 // startApp starts the pod app with a claim of each class of bothPaths.
 func startApp[Node ~string](t *testing.T, ns string, node Node, like pvc) {
 	t.Helper()
+	startWithTwoClaims(t, ns, "app", string(node), like)
+}
+
+func startWithTwoClaims(t *testing.T, ns, pod, node string, like pvc) {
+	t.Helper()
 	data, log := like, like
 	data.name, data.class = "data", ns+"-data"
 	log.name, log.class = "log", ns+"-log"
-	createPodUsing(t, ns, "app", string(node), data, log)
-	awaitCondition(t, vmPatience, thePod(ns, "app"), "Ready")
+	createPodUsing(t, ns, pod, node, data, log)
+	awaitCondition(t, vmPatience, thePod(ns, pod), "Ready")
 }
 
 // moveApp replaces the pod app by one on this node.

@@ -51,6 +51,14 @@ func TestVMShutdown(t *testing.T) {
 	startApp(t, ns, v, pvc{})
 	v.stopWriteback(t)
 	sh(t, ns, "app", "seq 300000 | tee /data/f > /log/f")
+	v.shutDown(t)
+	moveApp(t, ns, nodes(t)[0], pvc{})
+	sh(t, ns, "app", "seq 300000 | cmp - /data/f; seq 300000 | cmp - /log/f")
+}
+
+// shutDown has systemd switch the node off, and then starts it again.
+func (v vm) shutDown(t *testing.T) {
+	t.Helper()
 	before, start := len(v.console(t)), time.Now()
 	v.sh(t, "systemctl poweroff")
 	eventually(t, vmPatience, func() error {
@@ -62,8 +70,6 @@ func TestVMShutdown(t *testing.T) {
 	t.Logf("the node was off after %v", time.Since(start).Round(time.Second))
 	v.lab(t, "node-kill") // QEMU may not have ended yet
 	v.lab(t, "node-up")
-	moveApp(t, ns, nodes(t)[0], pvc{})
-	sh(t, ns, "app", "seq 300000 | cmp - /data/f; seq 300000 | cmp - /log/f")
 }
 
 // takeTarget moves the target of a volume to the node.

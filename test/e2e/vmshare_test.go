@@ -3,8 +3,8 @@
 package e2e
 
 import (
+	"fmt"
 	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -77,7 +77,7 @@ func TestVMFencedShareClient(t *testing.T) {
 }
 
 // TestVMShutdownWithShares: the node gets off with writes in its page cache. Those for a server on the node
-// itself arrive. The other server does not answer.
+// itself arrive. The other server can be reached, but its disk takes no writes.
 func TestVMShutdownWithShares(t *testing.T) {
 	v := theVM(t)
 	ns, volumes := v.startSharing(t, string(v))
@@ -87,11 +87,9 @@ func TestVMShutdownWithShares(t *testing.T) {
 		for (@ARGV) { open(my $f, ">", $_); syswrite($f, "x" x 1000000); push @files, $f }
 		print "written\n"; sleep' /log/f /data/f`)
 	sh(t, ns, "peer", "test ! -s /data/f; test ! -s /log/f")
-	signalGanesha := func(signal string) error {
-		return exec.Command("pkill", signal, "-P", strconv.Itoa(process(t, gatePattern(volumes[0])))).Run()
-	}
-	must(t, signalGanesha("-STOP"))
-	defer func() { must(t, signalGanesha("-KILL")) }()
+	disk := fmt.Sprintf("/proc/%d/root/share", process(t, gatePattern(volumes[0])))
+	must(t, exec.Command("fsfreeze", "--freeze", disk).Run())
+	defer func() { must(t, exec.Command("fsfreeze", "--unfreeze", disk).Run()) }()
 	v.shutDown(t)
 	awaitCondition(t, vmPatience, theVolume(volumes[1]), "ShareReady")
 	if got := sh(t, ns, "peer", "wc -c </log/f"); strings.TrimSpace(got) != "1000000" {

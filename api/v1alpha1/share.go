@@ -73,6 +73,14 @@ const diskSuffix = ".xfs"
 // system. Other pods use the Volume's name. Both can be on one node.
 func DiskHandle(volume string) string { return volume + diskSuffix }
 
+// BlockHandle is the CSI volume ID of the volume's Attachments.
+func (v *Volume) BlockHandle() string {
+	if v.Spec.Share {
+		return DiskHandle(v.Name)
+	}
+	return v.Name
+}
+
 // ParseHandle returns the Volume of a CSI volume ID, and whether the ID is a DiskHandle.
 func ParseHandle(handle string) (volume string, isDisk bool) {
 	return strings.CutSuffix(handle, diskSuffix)

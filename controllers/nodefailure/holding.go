@@ -19,14 +19,6 @@ type holding struct {
 
 func (h holding) isShareDisk() bool { return h.handle != h.volume.Name }
 
-// attachmentHandle is the volume handle that spec.attachment belongs to.
-func attachmentHandle(v *v1alpha1.Volume) string {
-	if v.Spec.Share {
-		return v1alpha1.DiskHandle(v.Name)
-	}
-	return v.Name
-}
-
 // handleOf is empty for a PersistentVolume of another driver.
 func handleOf(p *corev1.PersistentVolume) string {
 	if p.Spec.CSI == nil || p.Spec.CSI.Driver != v1alpha1.DriverName {

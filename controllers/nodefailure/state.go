@@ -111,7 +111,7 @@ func Kept(v *v1alpha1.Volume) (Withdrawn, bool) {
 
 func (r records) newWithdrawn(v *v1alpha1.Volume) Withdrawn {
 	w := Withdrawn{VolumeAttachment: *v.Spec.Attachment}
-	if record := r[attachmentHandle(v)]; record != nil {
+	if record := r[v.BlockHandle()]; record != nil {
 		w.Record = record.UID
 	}
 	return w

@@ -57,7 +57,7 @@ func planRecoveredNode(s *State) Plan {
 		kept, ok := Kept(v)
 		switch {
 		case !ok || kept.Node != node:
-		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && recorded.hasSameAttachment(attachmentHandle(v), kept):
+		case v.Spec.Attachment == nil && v.DeletionTimestamp == nil && recorded.hasSameAttachment(v.BlockHandle(), kept):
 			plan.Restore = append(plan.Restore, v)
 			plan.Events = append(plan.Events, newRestoredEvent(v, node))
 		default:

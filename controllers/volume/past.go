@@ -64,7 +64,7 @@ func (g gatherer) readPast(ctx context.Context, s *State) error {
 		s.Past.Uncertain, s.Past.Evidence = true, s.findEvidence()
 	}
 	var errs [2]error
-	s.Past.Attached, errs[0] = g.listAttachedNodes(ctx, blockHandle(v), v.Attachments())
+	s.Past.Attached, errs[0] = g.listAttachedNodes(ctx, v.BlockHandle(), v.Attachments())
 	s.Past.mounted, errs[1] = g.listAttachedNodes(ctx, v.Name, v.Spec.Clients.Attachments())
 	return errors.Join(errs[:]...)
 }
@@ -80,14 +80,6 @@ func (g gatherer) listAttachedNodes(ctx context.Context, handle string, all []v1
 		}
 	}
 	return nodes, nil
-}
-
-// blockHandle is the CSI volume ID of the volume's Attachments.
-func blockHandle(v *v1alpha1.Volume) string {
-	if v.Spec.Share {
-		return v1alpha1.DiskHandle(v.Name)
-	}
-	return v.Name
 }
 
 // readClaim finds the state of the volume's claim. A claim of the same name with another UID is

@@ -36,7 +36,7 @@ func findPublishedAddress(published map[string]string) string {
 func (g gatherer) readHostAddress(ctx context.Context, s *State) error {
 	for _, a := range s.Volume.Attachments() {
 		var va storagev1.VolumeAttachment
-		if err := g.cache.Get(ctx, attachmentKey(blockHandle(s.Volume), a.Node), &va); client.IgnoreNotFound(err) != nil {
+		if err := g.cache.Get(ctx, attachmentKey(s.Volume.BlockHandle(), a.Node), &va); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 		s.HostAddress = cmp.Or(s.HostAddress, findPublishedAddress(va.Status.AttachmentMetadata))

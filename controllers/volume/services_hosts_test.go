@@ -24,7 +24,7 @@ func TestHostAddressOfEachKindOfAttachment(t *testing.T) {
 		{v1alpha1.VolumeSpec{Share: true, Attachment: &a}, publishcontext.Context{Address: address, Disk: true}},
 	} {
 		s, va := &State{Volume: &v1alpha1.Volume{Spec: c.spec}}, &storagev1.VolumeAttachment{}
-		va.Name, va.Status.AttachmentMetadata = attachmentKey(blockHandle(s.Volume), a.Node).Name, c.way.Map()
+		va.Name, va.Status.AttachmentMetadata = attachmentKey(s.Volume.BlockHandle(), a.Node).Name, c.way.Map()
 		g := gatherer{cache: fake.NewClientBuilder().WithScheme(scheme.New()).WithObjects(va).Build()}
 		if err := g.readHostAddress(t.Context(), s); err != nil || s.HostAddress != address {
 			t.Errorf("%+v: %q, %v", c.way, s.HostAddress, err)

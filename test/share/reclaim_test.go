@@ -4,17 +4,22 @@ package share
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/share/link"
+	"github.com/cask-storage/cask/internal/share/nfs"
 	"github.com/cask-storage/cask/internal/sys/waittest"
 )
 
@@ -99,10 +104,7 @@ func TestLocksOutlastRestartsInTheGracePeriod(t *testing.T) {
 	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
 	w.deaf.Store(true)
 	for range 3 {
-		starts := s.countInLog("Now IN GRACE")
-		s.killGanesha()
-		waittest.For(t, "the next server has read the records", func() bool { return s.countInLog("Now IN GRACE") > starts })
-		time.Sleep(200 * time.Millisecond)
+		s.restartGanesha()
 	}
 	w.deaf.Store(false)
 	g := s.mount("b").open("f", os.O_RDWR)
@@ -111,6 +113,54 @@ func TestLocksOutlastRestartsInTheGracePeriod(t *testing.T) {
 		t.Errorf("another node's lock: %v", err)
 	}
 	must(t, writeAt(f, "x", 0), f.Sync())
+}
+
+// With nfs.nfs4_unique_id, the name of Linux's client has a slash, and Ganesha writes it in another way.
+func TestClientsWithAUniqueIDReclaim(t *testing.T) {
+	t.Parallel()
+	s := newShare(t)
+	must(t, os.WriteFile(s.files+"/f", nil, 0o644))
+	resumed, resume := context.WithCancel(t.Context())
+	defer resume()
+	uniqueIDs := map[string]string{"short": "node", "long": strings.Repeat("x", 100)}
+	results := make(chan error, 100)
+	for id, unique := range uniqueIDs {
+		s.clients[id] = id
+		s.applyClients()
+		follower := &link.Follower{Share: s.Share, Address: s.Listen, Client: link.Hello{Node: id, ID: id}}
+		var file nfs.Handle
+		c := nfs.New(t.Context(), nfs.Options{Dial: follower.Dial, Owner: "Linux NFSv4.2 " + unique + "/" + link.OwnerPrefix + id, Log: slog.Default(),
+			Reclaim: func(call nfs.Call) error {
+				if file == "" {
+					return nil
+				}
+				<-resumed.Done()
+				err := call.Run(nfs.Put(file), nfs.ReclaimOpen(nfs.ReadWrite, new(nfs.StateID)))
+				if nfs.IsTransient(err) {
+					return err
+				}
+				results <- err
+				return nil
+			}})
+		must(t, c.Run(nfs.PutRoot(), nfs.Lookup("f"), nfs.GetHandle(&file)))
+		go c.KeepLease()
+	}
+	s.restartGanesha()
+	s.restartGanesha()
+	resume()
+	for range uniqueIDs {
+		if err := <-results; err != nil {
+			t.Errorf("reclaim: %v", err)
+		}
+	}
+}
+
+func (s *share) restartGanesha() {
+	const loaded = "Now IN GRACE"
+	starts := s.countInLog(loaded)
+	s.killGanesha()
+	waittest.For(s.t, "the next server has read the records", func() bool { return s.countInLog(loaded) > starts })
+	time.Sleep(200 * time.Millisecond)
 }
 
 func (s *share) countInLog(text string) int {

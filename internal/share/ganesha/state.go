@@ -4,8 +4,10 @@ package ganesha
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -24,6 +26,9 @@ const (
 	spareFile      = "spare"
 	spareSize      = 4 << 20
 )
+
+// Ganesha's directories of records.
+const currentRecords, oldRecords = "v4recov", "v4old"
 
 // lockState waits until no other server uses the volume. Two pods on one node can both mount it.
 func (s *Server) lockState() (*os.File, error) {
@@ -50,39 +55,69 @@ func nextGeneration(f *os.File, now time.Time) (uint32, error) {
 	return next, f.Sync()
 }
 
+// record is a directory by which Ganesha remembers a client. Its name is ADDRESS-(LENGTH:OWNER), and is
+// split into nested directories if it is too long for one.
+type record struct{ dir, path string }
+
+func (s *Server) listRecords(dir string) (all []record) {
+	dir = filepath.Join(s.stateDir(), dir)
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error { // there is none at the first start
+		if err == nil && entry.IsDir() && strings.HasSuffix(path, ")") {
+			all = append(all, record{dir, path})
+		}
+		return err
+	})
+	return all
+}
+
+func (r record) markPath() string { return filepath.Join(r.dir, r.path, "reclaim_complete") }
+
+// remove leaves the outer directories that another record shares.
+func (r record) remove() error {
+	err := os.RemoveAll(filepath.Join(r.dir, r.path))
+	for outer := filepath.Dir(r.path); outer != "."; outer = filepath.Dir(outer) {
+		_ = unix.Rmdir(filepath.Join(r.dir, outer))
+	}
+	return err
+}
+
+// clientID is empty for a client that is no node. Ganesha writes an owner in hex if it has a slash, as
+// that of Linux has on a node with nfs.nfs4_unique_id.
+func (r record) clientID() string {
+	owner := strings.TrimSuffix(strings.ReplaceAll(r.path, "/", ""), ")")
+	if _, digits, isHex := strings.Cut(owner, ":0x"); isHex {
+		text, _ := hex.DecodeString(digits) // anything else has no ID
+		owner = string(text)
+	}
+	_, id, _ := strings.Cut(owner, link.OwnerPrefix)
+	return id
+}
+
 // keepUnreclaimed lets clients reclaim after a restart within a grace period, in which no lock was given
 // away. Ganesha keeps the records in v4old until that period ends, but without the mark that lets a client
 // reclaim. A record that has no mark now is deleted, so that all in v4old have had one.
-func (s *Server) keepUnreclaimed() error {
-	const record, mark = "*)", "reclaim_complete"
-	current := filepath.Join(s.stateDir(), "v4recov")
-	old, err := filepath.Glob(filepath.Join(s.stateDir(), "v4old", record))
-	for _, path := range old {
-		kept := filepath.Join(current, filepath.Base(path))
-		if err := errors.Join(os.MkdirAll(kept, 0o700), os.WriteFile(filepath.Join(kept, mark), nil, 0o600), os.RemoveAll(path)); err != nil {
+func (s *Server) keepUnreclaimed() (err error) {
+	for _, old := range s.listRecords(oldRecords) {
+		mark := record{filepath.Join(s.stateDir(), currentRecords), old.path}.markPath()
+		if err := errors.Join(os.MkdirAll(filepath.Dir(mark), 0o700), os.WriteFile(mark, nil, 0o600), old.remove()); err != nil {
 			s.Log.Warn("a client may lose its locks", "err", err) // a full share must start
 		}
 	}
-	all, _ := filepath.Glob(filepath.Join(current, record))
-	for _, path := range all {
-		if _, missing := os.Lstat(filepath.Join(path, mark)); errors.Is(missing, os.ErrNotExist) {
-			err = errors.Join(err, os.RemoveAll(path))
+	for _, r := range s.listRecords(currentRecords) {
+		if _, missing := os.Lstat(r.markPath()); errors.Is(missing, os.ErrNotExist) {
+			err = errors.Join(err, r.remove())
 		}
 	}
 	return err
 }
 
 // forgetOthers deletes the records of clients that will not come back, each of which would make the
-// grace period last in full. A record is a directory with the name of its client.
-func (s *Server) forgetOthers(clients gate.Clients) error {
-	records, err := filepath.Glob(filepath.Join(s.stateDir(), "v4*", "*"))
-	for _, path := range records {
-		keep := s.Plain && strings.Contains(filepath.Base(path), gate.PlainAddress.String()+"-")
-		if _, id, ours := strings.Cut(filepath.Base(path), link.OwnerPrefix); ours {
-			keep = keep || clients[strings.TrimSuffix(id, ")")] != ""
-		}
-		if !keep {
-			err = errors.Join(err, os.RemoveAll(path))
+// grace period last in full. Call keepUnreclaimed first.
+func (s *Server) forgetOthers(clients gate.Clients) (err error) {
+	for _, r := range s.listRecords(currentRecords) {
+		isPlain := s.Plain && strings.Contains(r.path, gate.PlainAddress.String()+"-")
+		if !isPlain && clients[r.clientID()] == "" {
+			err = errors.Join(err, r.remove())
 		}
 	}
 	return err

@@ -27,7 +27,8 @@
 //	the server has forgotten an open file  It is opened again when it is next used.
 //	a commit fails                         The next fsync or close of each descriptor fails.
 //	a call waits for longer than Patience  A signal ends it with EINTR, and close fails with EIO.
-//	                                       The call goes on in the background.
+//	                                       The call goes on in the background. But a write that is
+//	                                       not sent yet is dropped, and a new lock is released.
 //	the context ends                       All calls fail.
 //
 // # Concurrency

@@ -203,8 +203,11 @@ func (c *cacheAge) isCurrent(change uint64, now time.Time) bool {
 // Flush is close(2): it commits, and releases the locks of the process.
 func (f *FS) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	h := f.file(in.Fh)
-	err := f.sync(h)
-	f.releaseLocks(h.node, func(o lockOwner, _ *locker) bool { return o == lockOwner{id: in.LockOwner} })
+	err := f.sync(h, in.Unique)
+	if n := h.node; n.mayHaveLocks.Load() {
+		defer n.takeTurn()()
+		f.releaseLocks(n, func(o lockOwner, _ *locker) bool { return o == lockOwner{id: in.LockOwner} })
+	}
 	return f.status(err)
 }
 
@@ -212,8 +215,8 @@ func (f *FS) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 func (f *FS) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	h := f.file(in.Fh)
 	n := h.node
+	defer n.takeTurn()() // an abandoned lock may still have it
 	f.releaseLocks(n, func(_ lockOwner, l *locker) bool { return l.file == h })
-	defer n.takeTurn()()
 	var hidden *hiddenName
 	_ = f.withState(n, func(call nfs.Call) (err error) { // no caller waits for an error
 		hidden, err = f.closeFile(call, h)

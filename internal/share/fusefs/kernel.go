@@ -198,6 +198,13 @@ func (k *kernel) signalled(unique uint64) <-chan struct{} {
 	return k.inFlight[unique].interrupted
 }
 
+// isAbandoned reports whether the caller of a request that is in flight has been told that it has failed.
+func (k *kernel) isAbandoned(unique uint64) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.inFlight[unique].answered.Load()
+}
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

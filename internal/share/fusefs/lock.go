@@ -82,8 +82,8 @@ func (f *FS) setLock(in *fuse.LkIn) error {
 	if !r.Exclusive && h.node.mayHaveLocks.Load() {
 		f.kernel.dropCache(h.node) // this may replace an exclusive lock
 	}
-	err := f.lock(h, owner, r)
-	if errors.Is(err, nfs.ErrDenied) && owner.flock { // flock(2) gives up the old lock, or two conversions would wait for each other
+	err := f.lock(h, in)
+	if errors.Is(err, nfs.ErrDenied) && owner.flock && !f.kernel.isAbandoned(in.Unique) { // flock(2) gives up the old lock, or two conversions would wait for each other
 		return errors.Join(err, f.unlock(h.node, owner, wholeFile))
 	}
 	if err == nil {
@@ -92,14 +92,17 @@ func (f *FS) setLock(in *fuse.LkIn) error {
 	return err
 }
 
-func (f *FS) lock(h *file, owner lockOwner, r nfs.Range) error {
-	n, access := h.node, nfs.ReadOnly
+func (f *FS) lock(h *file, in *fuse.LkIn) error {
+	n, owner, r, access := h.node, ownerOf(in), rangeOf(in), nfs.ReadOnly
 	if r.Exclusive {
 		access = nfs.ReadWrite
 	}
 	return f.withOpen(h, access, func(call nfs.Call) error {
 		if err := f.commitKept(call, n); err != nil {
 			return err
+		}
+		if f.kernel.isAbandoned(in.Unique) {
+			return syscall.EINTR
 		}
 		l := n.lockers[owner]
 		if l == nil {
@@ -111,13 +114,31 @@ func (f *FS) lock(h *file, owner lockOwner, r nfs.Range) error {
 			}
 			return err
 		}
+		before := l.held
 		if l.held = l.held.with(r); n.lockers == nil {
 			n.lockers = map[lockOwner]*locker{}
 		}
 		n.lockers[owner] = l
 		n.mayHaveLocks.Store(true)
+		if f.kernel.isAbandoned(in.Unique) {
+			return f.revertLock(call, n, l, before)
+		}
 		return nil
 	})
+}
+
+// revertLock releases what an owner has gained through a call that it has not waited for.
+func (f *FS) revertLock(call nfs.Call, n *node, l *locker, before ranges) error {
+	gained := l.held
+	for _, r := range before {
+		gained = gained.without(r)
+	}
+	for _, r := range gained {
+		if err := f.unlockRange(call, n, l, r); err != nil {
+			return err
+		}
+	}
+	return syscall.EINTR
 }
 
 // unlock commits first, or a write that is sent again could overwrite those of the next holder.
@@ -146,12 +167,11 @@ func (f *FS) unlockRange(call nfs.Call, n *node, l *locker, r nfs.Range) error {
 	return err
 }
 
-// releaseLocks ends all locks of some owners.
+// releaseLocks ends all locks of some owners. It needs the turn.
 func (f *FS) releaseLocks(n *node, chosen func(lockOwner, *locker) bool) {
 	if !n.mayHaveLocks.Load() {
 		return
 	}
-	defer n.takeTurn()()
 	_ = f.withState(n, func(call nfs.Call) error { // what the server refuses to release is gone there
 		for owner, l := range n.lockers {
 			if !chosen(owner, l) {

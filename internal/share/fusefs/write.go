@@ -41,6 +41,9 @@ func (f *FS) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fu
 			}
 			w.offset, appends = a.Size, false
 		}
+		if f.kernel.isAbandoned(in.Unique) { // its caller may write the same again
+			return syscall.EINTR
+		}
 		t := nfs.Transfer{State: n.open.id, Offset: w.offset, Data: w.data}
 		if err := call.Run(nfs.Put(n.handle), nfs.Write(&t)); err != nil {
 			return err
@@ -149,8 +152,11 @@ func (f *FS) commit(n *node) error {
 }
 
 // sync commits, and returns what has gone wrong since the file's last sync.
-func (f *FS) sync(h *file) error {
+func (f *FS) sync(h *file, unique uint64) error {
 	err := f.commit(h.node)
+	if f.kernel.isAbandoned(unique) { // the next sync reports a failure
+		return syscall.EINTR
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err, h.failure = cmp.Or(err, h.failure), nil; h.lost {
@@ -161,7 +167,7 @@ func (f *FS) sync(h *file) error {
 
 // Fsync commits.
 func (f *FS) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return f.status(f.sync(f.file(in.Fh)))
+	return f.status(f.sync(f.file(in.Fh), in.Unique))
 }
 
 // changeCommitted runs a change that no earlier write may follow when it is sent again.

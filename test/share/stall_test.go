@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cask-storage/cask/internal/sys/waittest"
 )
 
 func TestLocksOutlastAStallInTheGracePeriod(t *testing.T) {
@@ -34,6 +36,31 @@ func TestLocksOutlastAStallInTheGracePeriod(t *testing.T) {
 	for _, f := range files {
 		must(t, writeAt(f, "x", 0))
 	}
+}
+
+// A frozen file system can be read. So a lease stops the server in an open, as an inode does that is not cached.
+func TestLocksOutlastAStallInAReclaim(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s := newShare(t)
+	f := s.mount("a").open("f", os.O_RDWR|os.O_CREATE)
+	defer f.Close()
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
+	s.stop()
+	leased, err := os.Open(s.files + "/f")
+	must(t, err)
+	defer leased.Close()
+	waittest.NoError(t, func() error { _, err := unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_RDLCK); return err })
+	s.start()
+	waittest.For(t, "the server opens the file", func() bool {
+		lease, _ := unix.FcntlInt(leased.Fd(), unix.F_GETLEASE, 0)
+		return lease == unix.F_UNLCK
+	})
+	s.freeze(freeze)
+	time.Sleep(30 * time.Second)
+	s.freeze(thaw)
+	time.Sleep(time.Second)
+	must(t, leased.Close(), writeAt(f, "x", 0), f.Sync())
 }
 
 func TestLocksOutlastAStallOfABusyShare(t *testing.T) {

@@ -8,6 +8,8 @@
 //	it stops answering           kills it before the leases end, which it does not renew
 //	another server has the lock  waits
 //	the volume does not answer   waits, as the clients do
+//	it stalls in a grace period  kills Ganesha, whose grace period would end before the clients
+//	                             have reclaimed. Not twice in a row, or a slow volume never serves
 //	the file system has failed   kills it, and returns ErrDiskFailed
 //	the context ends             kills it. Clients commit for themselves, and an orderly stop
 //	                             would delete the records that they need to reclaim
@@ -39,6 +41,8 @@ import (
 	"github.com/cask-storage/cask/internal/share/gate"
 )
 
+var errStalledInGrace = errors.New("the volume has stalled in the grace period, which must begin again")
+
 // ErrDiskFailed means that the file system has shut down, and must be mounted again.
 var ErrDiskFailed = errors.New("the file system of the share has failed")
 
@@ -50,6 +54,7 @@ const (
 	checkInterval = time.Second
 	startTimeout  = time.Minute
 	hangTimeout   = 7 * time.Second // nodes renew a lease of 10 s every 2 s
+	maxGraceStall = 5 * time.Second
 )
 
 // Phase is what the server does.
@@ -75,9 +80,10 @@ func (s *Server) Address() string { return fmt.Sprintf("127.0.0.1:%d", s.Port) }
 
 // Run keeps a server running until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	for {
+	for stalled := false; ; {
 		began := time.Now()
-		err := s.runOnce(ctx)
+		err := s.runOnce(ctx, !stalled)
+		stalled = errors.Is(err, errStalledInGrace)
 		s.Changed(Phase{})
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // a shutdown is no failure
@@ -105,7 +111,7 @@ func (s *Server) checkDisk() error {
 	return nil
 }
 
-func (s *Server) runOnce(ctx context.Context) error {
+func (s *Server) runOnce(ctx context.Context, guardsGrace bool) error {
 	lock, err := s.lockState()
 	if err != nil {
 		return err
@@ -128,17 +134,42 @@ func (s *Server) runOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	var guard sync.WaitGroup
+	defer guard.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	grace, endGrace := context.WithCancel(ctx)
+	defer endGrace()
 	afterGrace := make(chan struct{})
 	go func() { // ends with the process
-		defer cancel()
-		s.relayLog(ctx, output, sync.OnceFunc(func() { close(afterGrace) }))
+		defer cancel(nil)
+		s.relayLog(ctx, output, sync.OnceFunc(func() { endGrace(); close(afterGrace) }))
 	}()
+	if guardsGrace {
+		guard.Go(func() { watchForStall(grace, lock, generation, func() { cancel(errStalledInGrace) }) }) // ends with grace
+	}
 	err = s.watch(ctx, generation, afterGrace)
 	s.Changed(Phase{})
 	_ = cmd.Process.Kill() // it may have ended
 	return errors.Join(err, cmd.Wait())
+}
+
+// watchForStall writes to the volume until ctx ends, and calls stalled while a write takes too long.
+func watchForStall(ctx context.Context, counter *os.File, generation uint32, stalled func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(checkInterval):
+		}
+		late := time.AfterFunc(maxGraceStall, func() {
+			if ctx.Err() == nil {
+				stalled()
+			}
+		})
+		_ = writeGeneration(counter, generation) // checkDisk notices a failure
+		late.Stop()
+	}
 }
 
 func (s *Server) command(generation uint32) (*exec.Cmd, error) {
@@ -193,6 +224,9 @@ func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan
 	for answered, wait, limit := time.Now(), startPoll, startTimeout; ; {
 		select {
 		case <-ctx.Done():
+			if cause := context.Cause(ctx); errors.Is(cause, errStalledInGrace) {
+				return cause
+			}
 			return nil
 		case <-afterGrace:
 			afterGrace, phase.AfterGrace = nil, true

@@ -49,10 +49,14 @@ func nextGeneration(f *os.File, now time.Time) (uint32, error) {
 	n, _ := f.ReadAt(text, 0)
 	last, _ := strconv.ParseUint(string(text[:n]), 10, 32) // a new file is empty
 	next := max(uint32(last)+1, uint32(now.Unix()))
-	if _, err := f.WriteAt(fmt.Appendf(nil, "%010d", next), 0); err != nil {
-		return 0, err
+	return next, writeGeneration(f, next)
+}
+
+func writeGeneration(f *os.File, generation uint32) error {
+	if _, err := f.WriteAt(fmt.Appendf(nil, "%010d", generation), 0); err != nil {
+		return err
 	}
-	return next, f.Sync()
+	return f.Sync()
 }
 
 // record is a directory by which Ganesha remembers a client. Its name is ADDRESS-(LENGTH:OWNER), and is

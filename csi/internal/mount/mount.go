@@ -30,6 +30,8 @@ type Mount struct {
 	FSType   string
 	ReadOnly bool // the mount or its file system
 	Discards bool // the file system tells the device at once what it frees
+
+	options string // of the mount itself
 }
 
 // At tells the topmost mount at path.
@@ -52,6 +54,7 @@ func At(path string) (Mount, bool, error) {
 		FSType:   i.FSType,
 		ReadOnly: has(i.Options, "ro") || has(i.VFSOptions, "ro"),
 		Discards: has(i.VFSOptions, "discard"),
+		options:  i.Options,
 	}, true, nil
 }
 
@@ -157,7 +160,7 @@ func Grow(r Request) error {
 }
 
 // Bind makes r.Source, a directory or a device node, appear at r.Target, which
-// is made as the same kind. Of r.Options it applies ro, noexec, nosuid and nodev.
+// is made as the same kind. Of r.Options it adds ro, noexec, nosuid and nodev to those of the source.
 func Bind(r Request) error {
 	if err := makeTarget(r); err != nil {
 		return err
@@ -165,14 +168,34 @@ func Bind(r Request) error {
 	if err := unix.Mount(r.Source, r.Target, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("bind %s at %s: %w", r.Source, r.Target, err)
 	}
-	flags := restrictions(r)
-	if flags == 0 {
-		return nil
-	}
-	if err := unix.Mount("", r.Target, "", unix.MS_BIND|unix.MS_REMOUNT|flags, ""); err != nil {
+	if err := restrict(r); err != nil {
 		return errors.Join(fmt.Errorf("restrict the mount at %s: %w", r.Target, err), unix.Unmount(r.Target, 0))
 	}
 	return nil
+}
+
+// restrict repeats the restrictions that a bind mount has inherited, because a remount replaces them all.
+func restrict(r Request) error {
+	flags := parseRestrictions(r.Options...)
+	if r.ReadOnly {
+		flags |= unix.MS_RDONLY
+	}
+	if flags == 0 {
+		return nil
+	}
+	m, _, err := At(r.Target)
+	if err != nil {
+		return err
+	}
+	return unix.Mount("", r.Target, "", unix.MS_BIND|unix.MS_REMOUNT|flags|parseRestrictions(m.options), "")
+}
+
+func parseRestrictions(options ...string) (flags uintptr) {
+	known := map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC, "nosuid": unix.MS_NOSUID, "nodev": unix.MS_NODEV}
+	for _, option := range splitOptions(options) {
+		flags |= known[option]
+	}
+	return flags
 }
 
 func makeTarget(r Request) error {

@@ -60,6 +60,22 @@ func TestBindAndRemove(t *testing.T) {
 	}
 }
 
+// A remount replaces all flags of a mount.
+func TestReadOnlyBindKeepsRestrictions(t *testing.T) {
+	needRoot(t)
+	src, dst := t.TempDir(), t.TempDir()
+	t.Cleanup(func() { _, _ = Unmount(dst), Unmount(src) })
+	var st unix.Statfs_t
+	if err := errors.Join(unix.Mount("tmpfs", src, "tmpfs", unix.MS_NOEXEC|unix.MS_NOSUID|unix.MS_NODEV, ""),
+		Bind(Request{Source: src, Target: dst, ReadOnly: true}), unix.Statfs(dst, &st)); err != nil {
+		t.Fatal(err)
+	}
+	const want = unix.ST_RDONLY | unix.ST_NOEXEC | unix.ST_NOSUID | unix.ST_NODEV
+	if st.Flags&want != want {
+		t.Errorf("the flags are %#x, want all of %#x", st.Flags, want)
+	}
+}
+
 // Remove takes mount points, never content.
 func TestRemoveKeepsContent(t *testing.T) {
 	dir := t.TempDir()

@@ -49,17 +49,6 @@ func Attach(root *os.File, path string) error {
 	return nil
 }
 
-// restrictions returns the flags of a bind mount for mount options.
-func restrictions(r Request) (flags uintptr) {
-	options := splitOptions(r.Options)
-	for option, flag := range map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC, "nosuid": unix.MS_NOSUID, "nodev": unix.MS_NODEV} {
-		if slices.Contains(options, option) || option == "ro" && r.ReadOnly {
-			flags |= flag
-		}
-	}
-	return flags
-}
-
 // ListNFS returns one path for each mount of the kernel's NFS client whose source has this prefix.
 func ListNFS(sourcePrefix string) (map[Device]string, error) {
 	infos, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {

@@ -32,7 +32,9 @@ func (v vm) startSharing(t *testing.T, logServer string) (ns string, volumes []s
 // killed, and another is drained from the VM.
 func TestVMShare(t *testing.T) {
 	v := theVM(t)
+	v.sh(t, "modprobe nfs; echo unique >/sys/module/nfs/parameters/nfs4_unique_id") // it changes the name that the server records
 	ns, volumes := v.startSharing(t, string(v))
+	sh(t, ns, "app", "for d in data log; do (flock 9; sleep infinity >/dev/null 2>&1 &) 9>/$d/held; done")
 	c, l := startCounter(t, ns, []string{"app", "peer"}), &ledger{ns: ns}
 	l.start(t, "app")
 
@@ -48,6 +50,9 @@ func TestVMShare(t *testing.T) {
 	c.check()
 	l.stop(t, "app")
 	l.check(t, "peer")
+	if free := sh(t, ns, "peer", "for d in data log; do flock --nonblock /$d/held echo $d || [ $? = 1 ]; done"); free != "" {
+		t.Errorf("the kernel's client has lost its lock in %q", free)
+	}
 
 	must(t, drainSelected(t, string(v), "!cask.storage/role", vmPatience, "--force"))
 	v.awaitNoVolume(t)

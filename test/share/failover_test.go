@@ -239,6 +239,32 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	must(t, err)
 }
 
+// A hard mount must end before its relay is killed. Until then its cache is written back.
+func TestKernelMountsEndBeforeTheirPod(t *testing.T) {
+	if !inGuest {
+		t.Skip("long test: make vm-shares runs it")
+	}
+	s := newShare(t)
+	healthy, stalled := s.mount("healthy"), s.mount("stalled")
+	saved, stuck := healthy.open("saved", os.O_RDWR|os.O_CREATE), stalled.open("stuck", os.O_RDWR|os.O_CREATE)
+	defer saved.Close()
+	defer stuck.Close()
+	must(t, writeAt(saved, "cached", 0), unix.Kill(healthy.agent.pid, unix.SIGTERM))
+	waittest.For(t, "the server has the write", func() bool { text, _ := os.ReadFile(s.files + "/saved"); return string(text) == "cached" })
+	must(t, saved.Sync())
+
+	s.freeze(freeze)
+	defer s.freeze(thaw)
+	must(t, writeAt(stuck, "cached", 0), unix.Kill(stalled.agent.pid, unix.SIGTERM))
+	if stuck.Sync() == nil {
+		t.Error("fsync has succeeded on a frozen disk")
+	}
+	waittest.For(t, "both agents end", func() bool { return stalled.agent.ended() && healthy.agent.ended() })
+	if early, late := s.countInLog("the share takes no writes"), s.countInLog("so I/O on the share fails"); early != 1 || late != 1 {
+		t.Errorf("%d mounts have ended for a stall, and %d at the deadline; want one of each", early, late)
+	}
+}
+
 // kernelStacks shows the threads that wait for a share.
 func kernelStacks(t testing.TB) string {
 	stacks, _ := try(t, exec.Command("sh", "-c", `for s in $(grep -l 'nfs\|fuse' /proc/[0-9]*/task/*/stack); do echo $s; head -14 $s; done`))

@@ -178,6 +178,7 @@ type client struct {
 	t        testing.TB
 	id, dir  string // dir is the pod's
 	plugin   *node.Server
+	agent    *process
 	attacher *agent.Client
 	publish  *csi.NodePublishVolumeRequest
 }
@@ -203,7 +204,7 @@ func (s *share) newNode(name string) *client {
 	cmd := exec.Command("/proc/self/exe", "role-agent", home+"/run")
 	cmd.Env = append(os.Environ(), "GOGC=100") // as in its pod, whatever the compiler was given
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGKILL}
-	start(s.t, cmd, s.dir+"/log")
+	c.agent = start(s.t, cmd, s.dir+"/log")
 	waittest.NoError(s.t, func() error { _, err := c.attacher.List(context.Background()); return err })
 	c.plugin = node.New(node.Options{Node: name, Attacher: c.attacher, TakeMount: c.attacher.TakeMount, Log: slog.New(slog.DiscardHandler)})
 	way := publishcontext.Context{Address: s.Listen, Frontend: publishcontext.FrontendNFS, NQN: "nqn.vol", NSID: 1, Attachment: c.id,

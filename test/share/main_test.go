@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -82,11 +83,13 @@ func followFile(ctx context.Context, door nfsd.Door) error {
 }
 
 func runAgent(dir string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
+	defer stop()
 	return attachd.Agent{RunDir: dir, Path: agent.ChooseAuto, Sysfs: "/sys", Dev: "/dev", Log: slog.Default(), Child: func(dir string) *exec.Cmd {
 		cmd := exec.Command("/proc/self/exe", "role-child", dir)
 		cmd.Stderr = os.Stderr
 		return cmd
-	}}.Run(context.Background())
+	}}.Run(ctx)
 }
 
 func runChild(dir string) error {

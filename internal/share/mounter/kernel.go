@@ -38,6 +38,7 @@ type kernelMount struct {
 	tasks   sync.WaitGroup
 	closing chan struct{} // capacity 1
 	nudging sync.Mutex
+	sent    byteCount // to the gate
 }
 
 func (m mounting) mountInKernel() (*agent.Mount, error) {
@@ -49,7 +50,8 @@ func (m mounting) mountInKernel() (*agent.Mount, error) {
 	k := &kernelMount{mounting: m, path: filepath.Join(m.Dir, "mnt"), closing: make(chan struct{}, 1)}
 	k.life, k.end = context.WithCancel(m.life)
 	done, started := make(chan struct{}), make(chan error, 1)
-	mount := &agent.Mount{Path: agent.PathKernelNFS, Why: "the kernel has NFS 4.2", Done: done, Close: k.requestClose, Abort: k.end}
+	mount := &agent.Mount{Path: agent.PathKernelNFS, Why: "the kernel has NFS 4.2", Done: done, Close: k.requestClose, Abort: k.end,
+		WindDown: sync.OnceFunc(func() { go k.windDown() })} // ends with life
 	go func() { // ends when the mount does, and its thread with it
 		runtime.LockOSThread()
 		defer close(done)
@@ -141,12 +143,12 @@ func (k *kernelMount) carry(ctx context.Context, local net.Conn) {
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	for _, way := range [][2]net.Conn{{local, remote}, {remote, local}} {
-		k.tasks.Go(func() { // ends when the connections are closed below
-			defer cancel()
-			_, _ = io.CopyBuffer(struct{ io.Writer }{way[0]}, struct{ io.Reader }{way[1]}, make([]byte, 256<<10))
-		})
+	pump := func(to io.Writer, from io.Reader) {
+		defer cancel()
+		_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 256<<10))
 	}
+	k.tasks.Go(func() { pump(local, remote) })                          // ends when the connections are closed below
+	k.tasks.Go(func() { pump(io.MultiWriter(remote, &k.sent), local) }) // likewise
 	<-ctx.Done()
 	cancel()
 	remote.Close()

@@ -576,7 +576,8 @@ const drainPoll = 200 * time.Millisecond
 func (a *Agent) Drain(ctx context.Context) error {
 	tick := time.NewTicker(drainPoll)
 	defer tick.Stop()
-	for began := time.Now(); ; a.endUnreachableShares(ctx, began) {
+	for {
+		a.windDownShares(ctx)
 		n := a.drain()
 		if n == 0 {
 			return nil

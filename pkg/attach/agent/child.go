@@ -177,6 +177,7 @@ func (c *child) routes() http.Handler {
 	})
 	if s, ok := c.served.(*share); ok {
 		m.HandleFunc("GET /v1/mount", s.sendRoot)
+		m.HandleFunc("POST /v1/wind-down", s.windDown)
 	}
 	return m
 }

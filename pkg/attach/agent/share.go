@@ -26,11 +26,7 @@ const (
 	PathUserNFS   = "user-space-nfs"
 )
 
-const (
-	unmountWait = 10 * time.Second
-	// endingWait is how long an agent that is to end waits for the server of a share.
-	endingWait = 20 * time.Second
-)
+const unmountWait = 10 * time.Second
 
 // MountRequest says which share to mount.
 type MountRequest struct {
@@ -49,7 +45,10 @@ type Mount struct {
 	Link      func() Link
 	// Close says that the share is unmounted. Abort fails its I/O. Neither waits for Done.
 	Close, Abort func()
-	Done         <-chan struct{}
+	// WindDown says that the process will be killed. It may be repeated, and does not wait. It is nil
+	// for a mount that ends with its process.
+	WindDown func()
+	Done     <-chan struct{}
 }
 
 // share is what the child of a share serves.
@@ -108,6 +107,13 @@ func (s *share) force() error {
 	return nil
 }
 
+func (s *share) windDown(w http.ResponseWriter, _ *http.Request) {
+	if s.WindDown != nil {
+		s.WindDown()
+	}
+	answer(w, struct{}{}, nil)
+}
+
 // sendRoot answers with one byte, and with the mount if no earlier request has got it.
 func (s *share) sendRoot(w http.ResponseWriter, _ *http.Request) {
 	conn, _, err := http.NewResponseController(w).Hijack()
@@ -153,28 +159,20 @@ func (c *Client) TakeMount(ctx context.Context, volume string) (*os.File, error)
 	return os.NewFile(uintptr(fds[0]), volume), nil
 }
 
-// endUnreachableShares keeps a share whose server is gone from holding up a shutdown.
-func (a *Agent) endUnreachableShares(ctx context.Context, draining time.Time) {
-	if time.Since(draining) < endingWait {
-		return
-	}
-	for _, t := range a.listShares() {
-		i := a.describe(ctx, t)
-		if i.Link.Connected || i.Link.Since.IsZero() || time.Since(i.Link.Since) < endingWait {
-			continue
-		}
-		a.opt.Log.Warn("the attach pod must stop, and the server of a share is away: its I/O fails now", "volume", i.Spec.Volume)
-		if err := a.Detach(ctx, DetachRequest{Volume: i.Spec.Volume, HostNQN: i.Spec.HostNQN, Force: true}); err != nil {
-			a.opt.Log.Warn("the share is still attached", "volume", i.Spec.Volume, "err", err)
-		}
+// windDownShares may be repeated, so it ignores a child that does not answer.
+func (a *Agent) windDownShares(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
+	defer cancel()
+	for _, t := range a.listKernelShares() {
+		_ = t.child().call(ctx, "/v1/wind-down", struct{}{}, new(struct{}))
 	}
 }
 
-func (a *Agent) listShares() (own []*attachment) {
+func (a *Agent) listKernelShares() (own []*attachment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, t := range a.attached {
-		if t.rec.Spec.Frontend == FrontendNFS && t.rec.Pod == a.opt.Identity.Pod {
+		if t.rec.Path == PathKernelNFS && t.rec.Pod == a.opt.Identity.Pod {
 			own = append(own, t)
 		}
 	}

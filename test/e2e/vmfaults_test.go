@@ -67,6 +67,9 @@ func (v vm) shutDown(t *testing.T) {
 		}
 		return nil
 	})
+	if strings.Contains(v.console(t)[before:], "hung_task_timeout_secs") {
+		t.Error("a process has hung for two minutes in the shutdown")
+	}
 	t.Logf("the node was off after %v", time.Since(start).Round(time.Second))
 	v.lab(t, "node-kill") // QEMU may not have ended yet
 	v.lab(t, "node-up")

@@ -33,6 +33,7 @@ const (
 	maxNodeConns  = 1024
 	maxPlainConns = 256
 	drainTimeout  = time.Minute
+	maxStartWait  = 2 * time.Second // less than a handshake may take
 )
 
 // The server tells by the source address who is calling.
@@ -59,6 +60,7 @@ type Gate struct {
 
 	mu         sync.Mutex
 	generation uint32
+	started    chan struct{} // closed while generation is not 0
 	clients    Clients
 	sessions   map[*session]bool
 }
@@ -80,13 +82,34 @@ func (s *session) Settled() bool { return s.settled.Load() }
 func (s *session) Abort() { s.Close() }
 
 // New returns a gate that admits no client yet.
-func New(o Options) *Gate { return &Gate{opt: o, sessions: map[*session]bool{}} }
+func New(o Options) *Gate {
+	return &Gate{opt: o, started: make(chan struct{}), sessions: map[*session]bool{}}
+}
 
 // SetGeneration says which NFS server runs; 0 is none.
 func (g *Gate) SetGeneration(generation uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	switch {
+	case g.generation == 0 && generation != 0:
+		close(g.started)
+	case g.generation != 0 && generation == 0:
+		g.started = make(chan struct{})
+	}
 	g.generation = generation
+}
+
+// awaitServer keeps a node from asking again at once. The handshakes of all nodes would take the CPU
+// from a server that starts.
+func (g *Gate) awaitServer(ctx context.Context) {
+	g.mu.Lock()
+	started := g.started
+	g.mu.Unlock()
+	select {
+	case <-started:
+	case <-ctx.Done():
+	case <-time.After(maxStartWait):
+	}
 }
 
 // Admit replaces the list of clients. Call Restrict first.
@@ -167,7 +190,7 @@ func (g *Gate) serveNode(ctx context.Context, s *session) {
 		g.refuse(s, err)
 		return
 	}
-	verdict := g.enterNode(s, hello)
+	verdict := g.enterNode(ctx, s, hello)
 	if verdict.Refusal != "" {
 		g.refuse(s, errors.New(verdict.Refusal))
 	}
@@ -176,7 +199,8 @@ func (g *Gate) serveNode(ctx context.Context, s *session) {
 	}
 }
 
-func (g *Gate) enterNode(s *session, hello link.Hello) link.Verdict {
+func (g *Gate) enterNode(ctx context.Context, s *session, hello link.Hello) link.Verdict {
+	g.awaitServer(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {

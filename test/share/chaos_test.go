@@ -74,7 +74,7 @@ func whileLocked(f *os.File, do func() error) error {
 	if err := lock(f, unix.F_OFD_SETLKW, unix.F_WRLCK); err != nil {
 		return err
 	}
-	return errors.Join(do(), lock(f, unix.F_OFD_SETLK, unix.F_UNLCK))
+	return errors.Join(do(), lock(f, unix.F_OFD_SETLK, unix.F_UNLCK), f.Sync()) // the unlock sends the writes, and hides their errors
 }
 
 // replaceUniform expects that all bytes of a file are the same, and tell its size.

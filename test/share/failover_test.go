@@ -82,7 +82,7 @@ func increment(f *os.File) error {
 		return fmt.Errorf("read %q: %w", text, err)
 	}
 	value, _ := strconv.Atoi(string(text[:n]))
-	return errors.Join(writeAt(f, strconv.Itoa(value+1), 0), lock(f, unix.F_SETLK, unix.F_UNLCK))
+	return errors.Join(writeAt(f, strconv.Itoa(value+1), 0), lock(f, unix.F_SETLK, unix.F_UNLCK), f.Sync()) // the unlock hides errors of the write
 }
 
 func TestCounterOnThreeNodes(t *testing.T) {

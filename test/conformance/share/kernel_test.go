@@ -26,6 +26,7 @@ func TestKernels(t *testing.T) {
 		}
 	}
 	job := fmt.Sprintf(`modprobe -a crc32c xfs loop fuse nfsv4
+dmesg -n info # the client says when it has lost locks
 export CASK_TEST_GUEST=yes HOME=%q PATH=%q CASK_CACHE=%q
 cd %q
 /tmp/job/share.test -test.v -test.parallel 1 -test.timeout 25m -test.skip '^TestFUSE|NFSTest' %s 2>&1

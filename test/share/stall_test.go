@@ -63,6 +63,32 @@ func TestLocksOutlastAStallInAReclaim(t *testing.T) {
 	must(t, leased.Close(), writeAt(f, "x", 0), f.Sync())
 }
 
+// Ganesha's grace period begins before it answers. On a busy node it can get almost no CPU meanwhile.
+func TestLocksOutlastASlowStart(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s := newShare(t)
+	f := s.mount("a").open("f", os.O_RDWR|os.O_CREATE)
+	defer f.Close()
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK))
+	starts, killed := s.countInLog("Now IN GRACE"), s.findGanesha()
+	s.killGanesha()
+	pid := killed
+	for end := time.Now().Add(waittest.Patience); pid == killed && time.Now().Before(end); {
+		pid = s.findGanesha()
+	}
+	must(t, unix.Kill(pid, unix.SIGSTOP))
+	for end := time.Now().Add(waittest.Patience); s.countInLog("Now IN GRACE") == starts && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		_ = unix.Kill(pid, unix.SIGCONT) // it may have been replaced
+		time.Sleep(time.Millisecond)
+		_ = unix.Kill(pid, unix.SIGSTOP)
+	}
+	time.Sleep(25 * time.Second)
+	_ = unix.Kill(pid, unix.SIGCONT)
+	time.Sleep(time.Second)
+	must(t, writeAt(f, "x", 0), f.Sync())
+}
+
 func TestLocksOutlastAStallOfABusyShare(t *testing.T) {
 	long(t)
 	t.Parallel()

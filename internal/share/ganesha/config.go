@@ -5,6 +5,7 @@ package ganesha
 import (
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/cask-storage/cask/internal/share/gate"
 	"github.com/cask-storage/cask/internal/share/layout"
@@ -35,7 +36,7 @@ const configuration = `NFS_CORE_PARAM {
 NFSv4 {
 	Minor_Versions = 1, 2;
 	Lease_Lifetime = 10;
-	Grace_Period = 20;
+	Grace_Period = %[8]d;
 	Server_Scope = %[3]q;
 	Server_Owner = %[3]q;
 	Only_Numeric_Owners = true;
@@ -72,8 +73,9 @@ EXPORT {
 }
 `
 
-func (s *Server) configure(generation uint32) string {
-	return fmt.Sprintf(configuration, s.Port, generation, s.Volume, s.stateDir(), filepath.Join(s.Dir, layout.DataDir), gate.NodeAddress, gate.PlainAddress)
+func (s *Server) configure(generation uint32, grace time.Duration) string {
+	return fmt.Sprintf(configuration, s.Port, generation, s.Volume, s.stateDir(), filepath.Join(s.Dir, layout.DataDir), gate.NodeAddress, gate.PlainAddress,
+		int(grace.Seconds()))
 }
 
 func (s *Server) stateDir() string { return filepath.Join(s.Dir, layout.StateDir) }

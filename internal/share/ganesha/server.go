@@ -8,8 +8,9 @@
 //	it stops answering           kills it before the leases end, which it does not renew
 //	another server has the lock  waits
 //	the volume does not answer   waits, as the clients do
-//	it stalls in a grace period  kills Ganesha, whose grace period would end before the clients
-//	                             have reclaimed. Not twice in a row, or a slow volume never serves
+//	Ganesha starts slowly, or    kills it, because that period would end before the clients have
+//	the volume stalls in a       reclaimed. The next one is twice as long, and so allows for more
+//	grace period
 //	the file system has failed   kills it, and returns ErrDiskFailed
 //	the context ends             kills it. Clients commit for themselves, and an orderly stop
 //	                             would delete the records that they need to reclaim
@@ -41,7 +42,7 @@ import (
 	"github.com/cask-storage/cask/internal/share/gate"
 )
 
-var errStalledInGrace = errors.New("the volume has stalled in the grace period, which must begin again")
+var errGraceWasted = errors.New("a slow start or a stall of the volume has used too much of the grace period, which must begin again")
 
 // ErrDiskFailed means that the file system has shut down, and must be mounted again.
 var ErrDiskFailed = errors.New("the file system of the share has failed")
@@ -52,9 +53,13 @@ const (
 	retryInterval = time.Second
 	startPoll     = 50 * time.Millisecond
 	checkInterval = time.Second
-	startTimeout  = time.Minute
 	hangTimeout   = 7 * time.Second // nodes renew a lease of 10 s every 2 s
-	maxGraceStall = 5 * time.Second
+)
+
+// A grace period ends early when all clients are back. It lasts in full if one is silent.
+const (
+	minGrace, maxGrace = 20 * time.Second, 160 * time.Second
+	reclaimTime        = 15 * time.Second // the part of it that clients need
 )
 
 // Phase is what the server does.
@@ -80,10 +85,12 @@ func (s *Server) Address() string { return fmt.Sprintf("127.0.0.1:%d", s.Port) }
 
 // Run keeps a server running until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	for stalled := false; ; {
+	for grace := minGrace; ; {
 		began := time.Now()
-		err := s.runOnce(ctx, !stalled)
-		stalled = errors.Is(err, errStalledInGrace)
+		err := s.runOnce(ctx, grace)
+		if grace = min(2*grace, maxGrace); !errors.Is(err, errGraceWasted) {
+			grace = minGrace
+		}
 		s.Changed(Phase{})
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // a shutdown is no failure
@@ -111,7 +118,7 @@ func (s *Server) checkDisk() error {
 	return nil
 }
 
-func (s *Server) runOnce(ctx context.Context, guardsGrace bool) error {
+func (s *Server) runOnce(ctx context.Context, grace time.Duration) error {
 	lock, err := s.lockState()
 	if err != nil {
 		return err
@@ -122,7 +129,7 @@ func (s *Server) runOnce(ctx context.Context, guardsGrace bool) error {
 	if err != nil {
 		return fmt.Errorf("count this start: %w", err)
 	}
-	cmd, err := s.command(generation)
+	cmd, err := s.command(generation, grace)
 	if err != nil {
 		return err
 	}
@@ -138,47 +145,47 @@ func (s *Server) runOnce(ctx context.Context, guardsGrace bool) error {
 	defer guard.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	grace, endGrace := context.WithCancel(ctx)
+	inGrace, endGrace := context.WithCancel(ctx)
 	defer endGrace()
 	afterGrace := make(chan struct{})
 	go func() { // ends with the process
 		defer cancel(nil)
 		s.relayLog(ctx, output, sync.OnceFunc(func() { endGrace(); close(afterGrace) }))
 	}()
-	if guardsGrace {
-		guard.Go(func() { watchForStall(grace, lock, generation, func() { cancel(errStalledInGrace) }) }) // ends with grace
-	}
-	err = s.watch(ctx, generation, afterGrace)
+	slack := grace - reclaimTime
+	rewrite := func() { _ = writeGeneration(lock, generation) }                                    // checkDisk notices a failure
+	guard.Go(func() { watchForStall(inGrace, slack, rewrite, func() { cancel(errGraceWasted) }) }) // ends with inGrace
+	err = s.watch(ctx, generation, slack, afterGrace)
 	s.Changed(Phase{})
 	_ = cmd.Process.Kill() // it may have ended
 	return errors.Join(err, cmd.Wait())
 }
 
-// watchForStall writes to the volume until ctx ends, and calls stalled while a write takes too long.
-func watchForStall(ctx context.Context, counter *os.File, generation uint32, stalled func()) {
+// watchForStall repeats a write until ctx ends, and calls stalled while one takes longer than limit.
+func watchForStall(ctx context.Context, limit time.Duration, write, stalled func()) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(checkInterval):
 		}
-		late := time.AfterFunc(maxGraceStall, func() {
+		late := time.AfterFunc(limit, func() {
 			if ctx.Err() == nil {
 				stalled()
 			}
 		})
-		_ = writeGeneration(counter, generation) // checkDisk notices a failure
+		write()
 		late.Stop()
 	}
 }
 
-func (s *Server) command(generation uint32) (*exec.Cmd, error) {
+func (s *Server) command(generation uint32, grace time.Duration) (*exec.Cmd, error) {
 	if err := unix.Access("/tmp", unix.W_OK); err != nil { // Ganesha tries a lock there
 		return nil, fmt.Errorf("without a writable /tmp, Ganesha would keep its locks from Samba: %w", err)
 	}
 	blkid, err := s.pinFileSystemID()
 	config := filepath.Join(s.RunDir, "ganesha.conf")
-	if err := errors.Join(err, s.keepUnreclaimed(), s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation)), 0o600)); err != nil {
+	if err := errors.Join(err, s.keepUnreclaimed(), s.forgetOthers(s.Clients()), os.WriteFile(config, []byte(s.configure(generation, grace)), 0o600)); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(program, "-F", "-x", "-f", config, "-L", "STDOUT", "-p", filepath.Join(s.RunDir, "ganesha.pid"))
@@ -219,12 +226,12 @@ func levelOf(line string) slog.Level {
 }
 
 // watch reports the phases of a process, and returns when that must end or has ended.
-func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan struct{}) error {
+func (s *Server) watch(ctx context.Context, generation uint32, maxStart time.Duration, afterGrace <-chan struct{}) error {
 	var phase Phase
-	for answered, wait, limit := time.Now(), startPoll, startTimeout; ; {
+	for answered, wait := time.Now(), startPoll; ; {
 		select {
 		case <-ctx.Done():
-			if cause := context.Cause(ctx); errors.Is(cause, errStalledInGrace) {
+			if cause := context.Cause(ctx); errors.Is(cause, errGraceWasted) {
 				return cause
 			}
 			return nil
@@ -239,13 +246,16 @@ func (s *Server) watch(ctx context.Context, generation uint32, afterGrace <-chan
 		if err := s.checkDisk(); err != nil {
 			return err
 		}
-		if err := s.ping(ctx); err == nil {
-			if answered, wait, limit = time.Now(), checkInterval, hangTimeout; phase.Generation == 0 {
+		switch err, starting := s.ping(ctx), phase.Generation == 0; {
+		case starting && time.Since(answered) > maxStart:
+			return errGraceWasted
+		case err == nil:
+			if answered, wait = time.Now(), checkInterval; starting {
 				phase.Generation = generation
 				s.Changed(phase)
 			}
-		} else if time.Since(answered) > limit {
-			return fmt.Errorf("no answer for %v: %w", limit, err)
+		case !starting && time.Since(answered) > hangTimeout:
+			return fmt.Errorf("no answer for %v: %w", hangTimeout, err)
 		}
 	}
 }

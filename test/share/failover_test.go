@@ -247,8 +247,10 @@ func TestKernelMountsEndBeforeTheirPod(t *testing.T) {
 	s := newShare(t)
 	healthy, stalled := s.mount("healthy"), s.mount("stalled")
 	saved, stuck := healthy.open("saved", os.O_RDWR|os.O_CREATE), stalled.open("stuck", os.O_RDWR|os.O_CREATE)
-	defer saved.Close()
-	defer stuck.Close()
+	defer func() { // Linux 6.1 waits for the server until the test's process ends
+		go saved.Close()
+		go stuck.Close()
+	}()
 	must(t, writeAt(saved, "cached", 0), unix.Kill(healthy.agent.pid, unix.SIGTERM))
 	waittest.For(t, "the server has the write", func() bool { text, _ := os.ReadFile(s.files + "/saved"); return string(text) == "cached" })
 	must(t, saved.Sync())

@@ -214,7 +214,9 @@ func (s *share) newNode(name string) *client {
 		VolumeCapability: &csi.VolumeCapability{AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{}},
 			AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER}}}
 	s.t.Cleanup(func() {
-		c.force()
+		if !c.agent.ended() {
+			c.force()
+		}
 		for _, path := range []string{c.dir, home + "/staging"} {
 			if last, err := os.OpenFile(path, unix.O_PATH, 0); err == nil {
 				_ = unix.Unmount(path, unix.MNT_DETACH)

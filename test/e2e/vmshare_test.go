@@ -86,7 +86,7 @@ func TestVMFencedShareClient(t *testing.T) {
 func TestVMShutdownWithShares(t *testing.T) {
 	v := theVM(t)
 	ns, volumes := v.startSharing(t, string(v))
-	v.stopWriteback(t)
+	v.sh(t, "sysctl -w vm.dirty_writeback_centisecs=360000") // until the reboot. With 0, Linux 6.1 writes to a new mount at once
 	// Any close would send the writes, also that of a child which has inherited the file.
 	startScript(t, ns, "app", `exec perl -e '$| = 1;
 		for (@ARGV) { open(my $f, ">", $_); syswrite($f, "x" x 1000000); push @files, $f }

@@ -128,3 +128,24 @@ func TestFUSERepeatedFsyncReportsLostWrites(t *testing.T) {
 		t.Error("fsync has succeeded, and the write is lost")
 	}
 }
+
+func TestFUSEInterruptedUpgradeLeavesASharedLock(t *testing.T) {
+	t.Parallel()
+	s := newShare(t)
+	f, rival := s.mount("impatient").open("f", os.O_RDWR|os.O_CREATE), s.mount("b").open("f", os.O_RDWR)
+	defer f.Close()
+	defer rival.Close()
+	must(t, lock(f, unix.F_SETLK, unix.F_RDLCK))
+	s.pauseGanesha()
+	interrupted := interrupt(func() error { return unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK}) })
+	if must(t, unix.Kill(s.findGanesha(), unix.SIGCONT)); !interrupted {
+		t.Fatal("the call has not failed with EINTR")
+	}
+	must(t, writeAt(f, "x", 0)) // it waits for the interrupted call
+	if err := lock(rival, unix.F_SETLK, unix.F_RDLCK); err != nil {
+		t.Errorf("the lock that was interrupted is held: %v", err)
+	}
+	if err := lock(rival, unix.F_SETLK, unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
+		t.Errorf("the lock from before: %v", err)
+	}
+}

@@ -131,7 +131,13 @@ func (f *FS) lock(h *file, in *fuse.LkIn) error {
 func (f *FS) revertLock(call nfs.Call, n *node, l *locker, before ranges) error {
 	gained := l.held
 	for _, r := range before {
-		gained = gained.without(r)
+		if gained = gained.without(r); r.Exclusive {
+			continue
+		}
+		l.held = l.held.with(r) // the call may have made it exclusive
+		if err := call.Run(nfs.Put(n.handle), nfs.Lock(&l.Locker, r)); err != nil {
+			return err
+		}
 	}
 	for _, r := range gained {
 		if err := f.unlockRange(call, n, l, r); err != nil {

@@ -149,3 +149,24 @@ func TestFUSEInterruptedUpgradeLeavesASharedLock(t *testing.T) {
 		t.Errorf("the lock from before: %v", err)
 	}
 }
+
+// A close that has failed goes on in the background, and ends all locks of its process.
+func TestFUSEFailedCloseKeepsALaterLock(t *testing.T) {
+	t.Parallel()
+	s := newShare(t)
+	f, rival := s.mount("impatient").open("f", os.O_RDWR|os.O_CREATE), s.mount("b").open("f", os.O_RDWR)
+	defer f.Close()
+	defer rival.Close()
+	second, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	must(t, err, lock(f, unix.F_SETLK, unix.F_WRLCK), writeAt(f, "x", 0))
+	s.pauseGanesha()
+	pid := s.findGanesha()
+	if err := unix.Close(second); !errors.Is(err, unix.EIO) {
+		t.Errorf("close: %v", err)
+	}
+	time.AfterFunc(200*time.Millisecond, func() { _ = unix.Kill(pid, unix.SIGCONT) }) // it may have been replaced
+	must(t, lock(f, unix.F_SETLK, unix.F_WRLCK), writeAt(f, "y", 0))
+	if err := lock(rival, unix.F_SETLK, unix.F_WRLCK); !errors.Is(err, unix.EAGAIN) {
+		t.Errorf("another node's lock: %v", err)
+	}
+}

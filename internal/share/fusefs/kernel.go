@@ -113,14 +113,16 @@ func (k *kernel) dispatch(in []byte) {
 }
 
 // register returns the requests that must end first. close(2) does not wait for its release, but
-// what follows expects that the file's locks and its hidden name are gone.
+// what follows expects that the file's locks and its hidden name are gone. A close that was abandoned
+// would also release the locks that its process takes later.
 func (k *kernel) register(unique uint64, r *request) (earlier []*request) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch r.opcode {
 	case opUnlink, opRmdir, opRename, opReadDir, opGetLk, opSetLk, opSetLkw:
 		for _, other := range k.inFlight {
-			if other.opcode == opRelease {
+			isAbandonedClose := other.opcode == opFlush && other.answered.Load()
+			if other.opcode == opRelease || isAbandonedClose {
 				earlier = append(earlier, other)
 			}
 		}

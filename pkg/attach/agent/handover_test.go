@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -157,6 +158,32 @@ func TestOnlyANewerPodTakesOver(t *testing.T) {
 	mustNew(t, podOptions(dir, k, 1)) // as after an uninstall and a new installation
 	if !serving.isReplaced() {
 		t.Error("an agent that is ending was not replaced")
+	}
+}
+
+// The operator deletes a replaced pod by a report that may be stale, and nothing kills that pod.
+func TestOnlyTheServingAgentEndsItsShares(t *testing.T) {
+	dir, k := t.TempDir(), &fakeKernel{}
+	old := mustNew(t, podOptions(dir, k, 1))
+	share := &attachment{dir: t.TempDir(), rec: record{Path: PathKernelNFS, Pod: old.opt.Identity.Pod}}
+	old.attached["share"] = share
+	l, err := listen(filepath.Join(share.dir, "sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var told atomic.Int64
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() {
+		_ = serveHTTP(t.Context(), l, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { told.Add(1) }))
+	})
+	waittest.For(t, "the share is told to wind down", func() bool { old.windDownShares(t.Context()); return told.Load() > 0 })
+	if err := os.Remove(filepath.Join(dir, lockFile)); err != nil { // as a successor does
+		t.Fatal(err)
+	}
+	before := told.Load()
+	if old.windDownShares(t.Context()); told.Load() != before {
+		t.Error("an agent that was replaced ends a share")
 	}
 }
 

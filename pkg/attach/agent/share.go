@@ -159,8 +159,12 @@ func (c *Client) TakeMount(ctx context.Context, volume string) (*os.File, error)
 	return os.NewFile(uintptr(fds[0]), volume), nil
 }
 
-// windDownShares may be repeated, so it ignores a child that does not answer.
+// windDownShares may be repeated, so it ignores a child that does not answer. An agent that was
+// replaced leaves its shares alone: an upgrade tells it to stop, and never kills it.
 func (a *Agent) windDownShares(ctx context.Context) {
+	if a.isReplaced() {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	for _, t := range a.listKernelShares() {

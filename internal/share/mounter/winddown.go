@@ -31,7 +31,7 @@ func (k *kernelMount) windDown() {
 	defer k.end()
 	var flushes atomic.Int64
 	go func() { // ends with life, or with the process
-		for ; k.life.Err() == nil; time.Sleep(time.Second) {
+		for ; k.life.Err() == nil; <-time.After(time.Second) {
 			k.writeBack()
 			flushes.Add(1)
 		}

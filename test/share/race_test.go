@@ -18,7 +18,11 @@ import (
 func (c *client) together(span time.Duration, steps ...func() error) {
 	c.t.Helper()
 	end := time.Now().Add(span)
-	hang := time.AfterFunc(span+time.Minute, func() {
+	patience := time.Minute
+	if inGuest { // after a long wait Linux asks for a lock every 30 s, and each time only one waiter may get it
+		patience += time.Duration(len(steps)) * 30 * time.Second
+	}
+	hang := time.AfterFunc(span+patience, func() {
 		c.t.Error("the mount hangs\n", kernelStacks(c.t))
 		_ = unix.Unmount(c.dir, unix.MNT_FORCE)
 	})

@@ -140,7 +140,10 @@ func (s *share) remount() {
 }
 
 // killGanesha leaves the gate running.
-func (s *share) killGanesha() { must(s.t, unix.Kill(s.findGanesha(), unix.SIGKILL)) }
+// killGanesha waits for the next one if the gate has just replaced one that was slow.
+func (s *share) killGanesha() {
+	waittest.NoError(s.t, func() error { return unix.Kill(s.findGanesha(), unix.SIGKILL) })
+}
 
 // findGanesha returns the child of the server's process.
 func (s *share) findGanesha() (pid int) {

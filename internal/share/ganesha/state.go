@@ -85,6 +85,15 @@ func (r record) remove() error {
 	return err
 }
 
+// moveMarked moves the record to dir, with a mark. If that fails, it stays for the next start.
+func (r record) moveMarked(dir string) error {
+	mark := record{dir, r.path}.markPath()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(mark), 0o700), os.WriteFile(mark, nil, 0o600)); err != nil {
+		return err
+	}
+	return r.remove()
+}
+
 // clientID is empty for a client that is no node. Ganesha writes an owner in hex if it has a slash, as
 // that of Linux has on a node with nfs.nfs4_unique_id.
 func (r record) clientID() string {
@@ -102,8 +111,7 @@ func (r record) clientID() string {
 // reclaim. A record that has no mark now is deleted, so that all in v4old have had one.
 func (s *Server) keepUnreclaimed() (err error) {
 	for _, old := range s.listRecords(oldRecords) {
-		mark := record{filepath.Join(s.stateDir(), currentRecords), old.path}.markPath()
-		if err := errors.Join(os.MkdirAll(filepath.Dir(mark), 0o700), os.WriteFile(mark, nil, 0o600), old.remove()); err != nil {
+		if err := old.moveMarked(filepath.Join(s.stateDir(), currentRecords)); err != nil {
 			s.Log.Warn("a client may lose its locks", "err", err) // a full share must start
 		}
 	}

@@ -213,11 +213,17 @@ func moveShareTo(t *testing.T, volume, node string) {
 	if getField(t, theVolume(volume), "{.status.share.node}") == node {
 		return
 	}
-	others := slices.DeleteFunc(nodes(t), func(n string) bool { return n == node })
-	kubectl(t, append([]string{"cordon"}, others...)...)
-	defer kubectl(t, append([]string{"uncordon"}, others...)...)
+	defer cordonOthers(t, node)()
 	startDeletion(t, thePod("cask-system", getField(t, theVolume(volume), "{.status.share.pod}")))
 	awaitField(t, 5*time.Minute, theVolume(volume), "{.status.share.node}", node) // it may be a VM
+}
+
+// cordonOthers leaves one node for new pods.
+func cordonOthers(t *testing.T, node string) (undo func()) {
+	t.Helper()
+	others := slices.DeleteFunc(nodes(t), func(n string) bool { return n == node })
+	kubectl(t, append([]string{"cordon"}, others...)...)
+	return func() { kubectl(t, append([]string{"uncordon"}, others...)...) }
 }
 
 // TestShareNodeLost: the share's node is cut off, or loses power. With -failovers it measures more often.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -78,9 +77,7 @@ func (v vm) shutDown(t *testing.T) {
 // takeTarget moves the target of a volume to the node.
 func (v vm) takeTarget(t *testing.T, volume string) {
 	t.Helper()
-	others := slices.DeleteFunc(nodes(t), func(node string) bool { return node == string(v) })
-	kubectl(t, append([]string{"cordon"}, others...)...)
-	defer kubectl(t, append([]string{"uncordon"}, others...)...)
+	defer cordonOthers(t, string(v))()
 	targets := volumePods(volume, "cask.storage/role=target")
 	forceDeletePods(t, targets)
 	awaitField(t, vmPatience, targets, "{.items[*].spec.nodeName} {.items[*].status.containerStatuses[0].ready}", string(v)+" true")

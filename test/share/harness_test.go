@@ -139,8 +139,7 @@ func (s *share) remount() {
 	s.mountDisk()
 }
 
-// killGanesha leaves the gate running.
-// killGanesha waits for the next one if the gate has just replaced one that was slow.
+// killGanesha leaves the gate running. It waits for the next Ganesha if the gate has just replaced a slow one.
 func (s *share) killGanesha() {
 	waittest.NoError(s.t, func() error { return unix.Kill(s.findGanesha(), unix.SIGKILL) })
 }

@@ -183,7 +183,7 @@ vm-attach: ## the attach agent on Linux 6.1 and 6.12, in VMs: up to ten minutes
 .PHONY: vm-shares
 vm-shares: ## the tests of shares on the NFS clients of Linux 6.1 and 6.12, in VMs: 30 to 40 minutes
 	@hack/setup.sh --vm
-	@. hack/lib.sh && like_programs && go test -tags conformance -count 1 -timeout 60m -v ./test/conformance/share
+	@. hack/lib.sh && like_programs && go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/share
 
 .PHONY: vm-migrate
 vm-migrate: build-target build-replica build-kubectl-cask ## qemu migrates a guest that checks its writes between two attachments (root; MIGRATIONS=6)

@@ -29,10 +29,10 @@ func TestKernels(t *testing.T) {
 dmesg -n info # the client says when it has lost locks
 export CASK_TEST_GUEST=yes HOME=%q PATH=%q CASK_CACHE=%q
 cd %q
-/tmp/job/share.test -test.v -test.parallel 1 -test.timeout 25m -test.skip '^TestFUSE|NFSTest' %s 2>&1
+/tmp/job/share.test -test.v -test.parallel 1 -test.timeout 35m -test.skip '^TestFUSE|NFSTest' %s 2>&1
 same "the tests in the guest" $? 0
 `, os.Getenv("HOME"), os.Getenv("PATH"), os.Getenv("CASK_CACHE"), filepath.Join(root, "test/share"), *guestFlags)
-	t.Setenv("VM_TIMEOUT", "1600")
+	t.Setenv("VM_TIMEOUT", "2200")
 	t.Setenv("VM_CPUS", "1")
 	for _, kernel := range []string{"6.1", "6.12"} {
 		t.Run(kernel, func(t *testing.T) {

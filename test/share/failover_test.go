@@ -202,7 +202,6 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	t.Parallel()
 	s := newShare(t)
 	a, forced, orphan := s.mount("impatient"), s.mount("forced"), s.mount("orphan")
-	go orphan.plugin.Start(t.Context()) //nolint:errcheck // it returns nil
 	writer := start(t, exec.Command("sh", "-c", `exec 3>>"$0"; while echo x >&3; do :; done`, a.path("log")), s.dir+"/log")
 	waittest.For(t, "the writer writes", func() bool { info, err := os.Stat(s.files + "/log"); return err == nil && (info.Size() > 0 || inGuest) })
 	late := a.open("late", os.O_RDWR|os.O_CREATE)
@@ -215,6 +214,8 @@ func TestMountsEndWithoutTheServer(t *testing.T) {
 	}
 	must(t, unix.Kill(writer.pid, unix.SIGKILL), unix.Kill(orphan.info().PID, unix.SIGKILL))
 	forced.force()
+	// Not earlier: the nodes have one table of mounts, so to this plugin those of the others are orphans too.
+	go orphan.plugin.Start(t.Context()) //nolint:errcheck // it returns nil
 	if !waittest.Until(func() bool { return len(results) == 2 }) {
 		fmt.Printf("%+v\n%+v\n%s", forced.info(), orphan.info(), kernelStacks(t)) // the clean-up may hang
 		t.Fatal("a call in a mount that has ended does not return")

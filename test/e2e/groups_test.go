@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path"
 	"slices"
@@ -109,11 +110,17 @@ func TestSnapshotFaults(t *testing.T) {
 func process(t *testing.T, pattern string) int {
 	t.Helper()
 	out, _ := exec.Command("pgrep", "-f", pattern).Output()
-	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
+	pid, err := strconv.Atoi(strings.Join(slices.DeleteFunc(strings.Fields(string(out)), isInOtherLab), " "))
 	if err != nil {
 		t.Fatalf("the processes like %s are %q", pattern, out)
 	}
 	return pid
+}
+
+// isInOtherLab knows a pod by its cgroup, which begins with the name of its lab.
+func isInOtherLab(pid string) bool {
+	groups, _ := os.ReadFile("/proc/" + pid + "/cgroup")
+	return strings.Contains(string(groups), "/kubepods") && !strings.Contains(string(groups), ":/"+path.Base(labDir)+"/")
 }
 
 func pauseAPI(t *testing.T, lasts time.Duration) {

@@ -181,7 +181,7 @@ vm-attach: ## the attach agent on Linux 6.1 and 6.12, in VMs: up to ten minutes
 	@. hack/lib.sh && like_programs && go test -tags conformance -run TestOnKernels -count 1 -timeout 40m -v ./internal/app/attachd
 
 .PHONY: vm-shares
-vm-shares: ## the tests of shares on the NFS clients of Linux 6.1 and 6.12, in VMs: 30 to 40 minutes
+vm-shares: ## the tests of shares on the NFS clients of Linux 6.1 and 6.12, in VMs: about 45 minutes on a busy machine
 	@hack/setup.sh --vm
 	@. hack/lib.sh && like_programs && go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/share
 

@@ -60,7 +60,8 @@ func TestTrimReturnsSpace(t *testing.T) {
 			}
 			run(t, "sync", "-f", d.target)
 			full := d.space()
-			if err := os.Remove(file); err != nil {
+			// xfs frees a removed file in the background, and sync does not wait for that.
+			if err := errors.Join(os.Truncate(file, 0), os.Remove(file)); err != nil {
 				t.Fatal(err)
 			}
 			run(t, "sync", "-f", d.target)

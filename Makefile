@@ -198,12 +198,12 @@ vm-iscsi: ## Debian's kernel and open-iscsi against the iSCSI target, in a VM: t
 .PHONY: vm-zfs
 vm-zfs: ## Debian's kernel with zfs-dkms imports what replicas wrote, in a VM: fifteen minutes at first, then three
 	@hack/setup.sh --vm
-	go test -tags conformance -run TestKernel -count 1 -timeout 40m -v ./test/conformance/zfs
+	@. hack/lib.sh && with_zfs && go test -tags conformance,$$ZFS_TAG -run TestKernel -count 1 -timeout 40m -v ./test/conformance/zfs
 
 .PHONY: vm-zvol
 vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, in a VM (CASK_ZVOL_ROUNDS=20): as vm-zfs at first, then up to 25 minutes
 	@hack/setup.sh --vm
-	go test -tags conformance -count 1 -timeout 80m -v ./test/conformance/zvol
+	@. hack/lib.sh && with_zfs && go test -tags conformance,$$ZFS_TAG -count 1 -timeout 80m -v ./test/conformance/zvol
 
 .PHONY: vm-power
 vm-power: ## a VM with a whole volume loses power under writes (POWER_CUTS=4): a few minutes for each cut

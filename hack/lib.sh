@@ -150,16 +150,21 @@ progress() {
   done
 }
 
-# with_sysroot makes go compile C against Cask's sysroot. The engine then links Debian 12's
-# libzpool, which has debug checks. GOARCH chooses the architecture.
+# with_sysroot makes go compile C against Cask's sysroot. GOARCH chooses the architecture.
 with_sysroot() { CC=$(compiler "${GOARCH:-$(host_arch)}") && export CC; }
 
-# with_zfs makes go link the ZFS that hack/zfs.sh compiles: the same code without the debug
-# checks. The tag makes go compile only the engine again.
-with_zfs() {
+# with_zfs makes go build the engine, and link the ZFS that hack/zfs.sh compiles. A command
+# that has its own -tags must add $ZFS_TAG.
+with_zfs() { link_zfs $ZFS_TAG; }
+
+# with_zfs_assertions is the same with ZFS's debug checks.
+with_zfs_assertions() { link_zfs $ZFS_TAG,zfsassertions --assertions; }
+
+# link_zfs TAGS [OPTION]
+link_zfs() {
   with_sysroot || return
-  LIBRARY_PATH=$("$ROOT/hack/zfs.sh" "${GOARCH:-$(host_arch)}") || return
-  export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$ZFS_TAG"
+  LIBRARY_PATH=$("$ROOT/hack/zfs.sh" "${@:2}" "${GOARCH:-$(host_arch)}") || return
+  export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$1"
 }
 
 # with_pinned_tools puts Debian 12's zdb and libiscsi first in PATH: the tests know their options and results.
@@ -173,9 +178,9 @@ with_pinned_tools() {
 like_programs() { export CGO_ENABLED=0 GOFLAGS=-trimpath; }
 
 # with_engine prints the packages whose tests reach the engine: the ones that
-# differ without cgo.
+# differ without its tag.
 with_engine() {
-  go list -test -f '{{.ForTest}} {{join .Deps " "}}' ./... |
+  go list -tags $ZFS_TAG -test -f '{{.ForTest}} {{join .Deps " "}}' ./... |
     awk '$1 ~ /^github.com/ && / github.com\/cask-storage\/cask\/pkg\/store\/dmu( |$)/ { print $1 }' | sort -u
 }
 

@@ -30,15 +30,15 @@ lint_without_cgo() (
   mapfile -t all < <(go list -tags "$TEST_TAGS" -f '{{.Dir}}' ./... | grep -v '/pkg/store/dmu$')
   lint_go "$TEST_TAGS" "${all[@]}" || status=1
   # These builds leave out code, so what only that code uses would count as unused.
-  mapfile -t tagged < <(packages_with '(mutants|without_kubernetes|!cgo)')
+  mapfile -t tagged < <(packages_with '(mutants|without_kubernetes|!caskzfs)')
   lint_go mutants,without_kubernetes --disable unused,unparam "${tagged[@]}" && exit $status
 )
 
 lint_with_cgo() {
   local tagged
   with_sysroot || return
-  mapfile -t tagged < <(packages_with '(^|[^!])cgo')
-  lint_go "conformance,$ZFS_TAG" "${tagged[@]}" && lint_go conformance ./pkg/store/dmu
+  mapfile -t tagged < <(packages_with '(^|[^!])caskzfs')
+  lint_go "conformance,$ZFS_TAG" "${tagged[@]}" && lint_go "conformance,$ZFS_TAG,zfsassertions" ./pkg/store/dmu
 }
 
 failed=()

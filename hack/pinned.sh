@@ -1,12 +1,14 @@
 #!/bin/bash
-# pinned.sh SET [ARCH]: unpacks a set of Debian 12's packages from hack/pins.txt into the cache,
+# pinned.sh SET [ARCH]: unpacks a set of Debian's packages from hack/pins.txt into the cache,
 # and prints the directory. Each package must have its pinned SHA-256. It installs nothing, and
 # needs no root and no apt. var/lib/dpkg/status.d has the description of each package.
+# A source package goes to usr/src/SET.
 set -euo pipefail
 shopt -s inherit_errexit
 . "$(dirname "$0")/lib.sh"
 
 ARCHIVE=https://archive.debian.org/debian # a release moves there at the end of its life
+SNAPSHOT=https://snapshot.debian.org/archive/debian # mirrors drop a backport when there is a newer one
 
 # get URL FILE: apt's downloader knows the proxies, logins and mirror lists that apt is set up with.
 get() {
@@ -27,7 +29,7 @@ download() {
     die "${2##*/} from the mirror does not have the SHA-256 in hack/pins.txt. Set CASK_DEBIAN_MIRROR to another mirror"
   done
   printf '%s\n' "${errors[@]}" >&2
-  die "cannot download ${2##*/}. Set CASK_DEBIAN_MIRROR to a mirror of Debian 12, or https_proxy to your proxy"
+  die "cannot download ${2##*/}. Set CASK_DEBIAN_MIRROR to a mirror that has it, or https_proxy to your proxy"
 }
 
 # member FILE data|control prints that part of a package as a tar.
@@ -39,6 +41,19 @@ member() {
   else
     dpkg-deb --ctrl-tarfile "$1"
   fi
+}
+
+# unpack_package FILE OUT prints its description.
+unpack_package() {
+  member "$1" data | tar -x --no-same-owner -C "$2"
+  member "$1" control | tar -xO ./control
+}
+
+# unpack_source FILE OUT NAME_VERSION prints a description. It leaves out the tests, which are most of ZFS.
+unpack_source() {
+  mkdir -p "$2/usr/src/$SET"
+  tar -xzf "$1" --no-same-owner --strip-components 1 --exclude tests -C "$2/usr/src/$SET"
+  printf 'Package: %s\nVersion: %s\nArchitecture: source\n' "${3%_*}" "${3#*_}"
 }
 
 # confine_links DIRECTORY makes absolute links relative, so that none leads to a file of this
@@ -57,14 +72,16 @@ unpack_set() {
   mapfile -t programs < <(download_programs)
   require_programs "${programs[@]}"
   MIRRORS=("$(debian_mirror)")
-  [ -n "${CASK_DEBIAN_MIRROR:-}" ] || MIRRORS+=("$ARCHIVE")
-  step "downloading the $SET packages of Debian 12 for $ARCH into $CACHE/pinned"
+  [ -n "${CASK_DEBIAN_MIRROR:-}" ] || MIRRORS+=("$ARCHIVE" "$SNAPSHOT/$(sed -n 's/^# Date: //p' "$ROOT/hack/pins.txt")")
+  step "downloading the $SET packages of Debian for $ARCH into $CACHE/pinned"
   mkdir -p "$1/var/lib/dpkg/status.d"
   while read -r sum path; do
     download "$sum" "$path" "$file" </dev/null
     name=${path##*/}
-    member "$file" data | tar -x --no-same-owner -C "$1"
-    member "$file" control | tar -xO ./control >"$1/var/lib/dpkg/status.d/${name%%_*}"
+    case $name in
+    *.deb) unpack_package "$file" "$1" ;;
+    *) unpack_source "$file" "$1" "${name%.orig.*}" ;;
+    esac >"$1/var/lib/dpkg/status.d/${name%%_*}"
   done < <(pins "$SET" "$ARCH")
   rm "$file"
   confine_links "$1"

@@ -34,12 +34,9 @@ PACKAGES=("${BUILD[@]}" "${CLUSTER[@]}" "${IMAGES[@]}" "${JUDGES[@]}" "${ISCSI[@
 # A kernel with modules runs in qemu; busybox, kmod and cpio make its initramfs.
 VM=(qemu-system-x86 openssh-client busybox-static kmod cpio xz-utils dmsetup nvme-cli sg3-utils jq tshark tgt libiscsi-bin)
 declare -A CROSS_COMPILER=([amd64]=gcc-x86-64-linux-gnu [arm64]=gcc-aarch64-linux-gnu)
-# The tests in a VM need Debian 12, and build with its installed ZFS.
-HOST_ZFS=(libzfslinux-dev libzpool5linux libtirpc-dev libjemalloc-dev liblz4-dev zlib1g-dev)
 
 # Directories of the cache that later steps of make demo and make test fill.
-LATER='zfs ZFS, compiled for user space
-runtime containerd and runc, for the lab cluster
+LATER='runtime containerd and runc, for the lab cluster
 kube Kubernetes and etcd, from conda-forge or compiled
 sidecars the CSI sidecars, compiled
 share-root NFS-Ganesha, Samba and their test clients, unpacked from Debian 13
@@ -67,9 +64,10 @@ missing_packages() {
 # missing_downloads prints a line for each directory that the cache lacks.
 missing_downloads() {
   local name what
-  missing_set sysroot "the C library, ZFS and other libraries of Debian 12, to build the replica"
-  [ "$SCOPE" != local ] || return 0
+  missing_set sysroot "the C library and other libraries of Debian 12, to build the replica"
   missing_set zfs "the sources of ZFS"
+  [ -d "$CACHE/zfs" ] || printf '%-18s %s\n' zfs "ZFS, compiled for user space"
+  [ "$SCOPE" != local ] || return 0
   missing_set prometheus "Prometheus, for tests"
   missing_set zdb "the zdb of ZFS 2.1, for tests"
   missing_set libiscsi "the iSCSI test suite, in the version whose results are known"
@@ -193,11 +191,10 @@ install_all() {
   [ ${#MISSING[@]} = 0 ] || install_packages "${MISSING[@]}"
   check_path
   check_kernel
-  "$ROOT/hack/sysroot.sh" >/dev/null
+  "$ROOT/hack/zfs.sh" >/dev/null
   if [ "$SCOPE" != local ]; then
     link_prometheus
-    for name in libiscsi zdb zfs; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
-    "$ROOT/hack/zfs.sh" >/dev/null
+    for name in libiscsi zdb; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
     "$ROOT/hack/share-root.sh" nfs >/dev/null # tests unpack the larger ones when they need them
   fi
   step "set up, with $(go env GOVERSION)"
@@ -215,7 +212,7 @@ main() {
   for option in "$@"; do
     case $option in
     --local) SCOPE=local ;;
-    --vm) PACKAGES+=("${VM[@]}" "${HOST_ZFS[@]}") ;;
+    --vm) PACKAGES+=("${VM[@]}") ;;
     --release) add_cross_compilers ;;
     --list) action=list_all ;;
     --announce) action=announce ;;

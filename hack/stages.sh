@@ -23,7 +23,6 @@ begin_root_run() {
   require_root "$1"
   export CI=true CASK_LAB_DIR=${CASK_LAB_DIR:-/var/tmp/cask-lab}
   hack/setup.sh
-  with_sysroot
   with_pinned_tools
   begin_run
   hack/demo.sh down >"$OUT/down.log" 2>&1 || die "cannot remove the lab of an earlier run: read $OUT/down.log"
@@ -60,26 +59,28 @@ tests() {
 
 tests_with_zfs() (with_zfs && tests "$@")
 
+tests_with_zfs_assertions() (with_zfs_assertions && tests "$@")
+
 # tests_like_programs reuses the libraries that were compiled for the programs. Fewer garbage
 # collections save CPU time in the compiler, the tests and their API servers.
 tests_like_programs() (like_programs && GOGC=$COMPILER_GOGC tests "$@")
 
 # Without the option in GORACE, each process with the detector sleeps for a second at its end.
 tests_with_races() {
-  GOGC=$COMPILER_GOGC GORACE=atexit_sleep_ms=0 tests race -race -count 1 -p 3 -timeout 30m -skip '^TestNoRace' "$@" "${RACES[@]}"
+  GOGC=$COMPILER_GOGC GORACE=atexit_sleep_ms=0 tests_with_zfs_assertions race -race -count 1 -p 3 -timeout 30m -skip '^TestNoRace' "$@" "${RACES[@]}"
 }
 
 # tests_without_races runs the tests of RACES that count allocations or are too slow for the detector.
 tests_without_races() {
   local packages
   mapfile -t packages < <(git grep -l --untracked '^func TestNoRace' -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
-  tests norace -count 1 -timeout 30m -run '^TestNoRace' "$@" "${packages[@]}"
+  tests_with_zfs_assertions norace -count 1 -timeout 30m -run '^TestNoRace' "$@" "${packages[@]}"
 }
 
 # tests_of_the_rest runs each package that does not link ZFS, except RACES and SIMULATOR.
 tests_of_the_rest() {
   local packages
-  mapfile -t packages < <(go list ./... | grep -vxFf <(go list "${RACES[@]}" $SIMULATOR && with_engine))
+  mapfile -t packages < <(go list -tags $ZFS_TAG ./... | grep -vxFf <(go list "${RACES[@]}" $SIMULATOR && with_engine))
   tests_like_programs unit -count 1 -p 3 -timeout 30m "$@" "${packages[@]}"
 }
 
@@ -92,9 +93,9 @@ tests_of_the_engine() {
   tests_with_zfs engine -count 1 -p 2 -timeout 40m "$@" "${packages[@]}"
 }
 
-# tests_with_assertions uses Debian's ZFS, which has debug checks. With -short, the package
+# tests_with_assertions uses the ZFS that has debug checks. With -short, the package
 # splits its tests between this run and tests_of_the_engine.
-tests_with_assertions() { tests assertions -count 1 -timeout 40m "$@" ./pkg/store/dmu; }
+tests_with_assertions() { tests_with_zfs_assertions assertions -count 1 -timeout 40m "$@" ./pkg/store/dmu; }
 
 tests_of_the_simulator() { tests_like_programs simulator -count 1 -timeout 30m "$@" $SIMULATOR; }
 
@@ -102,7 +103,7 @@ tests_of_mutants() { tests_like_programs mutants -tags mutants -run TestMutants 
 
 # prepare builds what the tests start.
 prepare() {
-  make --no-print-directory build && hack/lab/build.sh kube >/dev/null && hack/lab/build.sh helm >/dev/null &&
+  make --no-print-directory build && hack/zfs.sh --assertions >/dev/null && hack/lab/build.sh kube >/dev/null && hack/lab/build.sh helm >/dev/null &&
     hack/tool.sh versitygw >/dev/null
 }
 

@@ -16,14 +16,13 @@ WRITER=
 cask() { XDG_CACHE_HOME=$WORK/cache "$BIN/kubectl-cask" local "$1" --dir "$WORK/volume" "${@:2}"; }
 
 # build compiles the three programs together, so that they share what they import, without
-# what they need in a cluster only. The replica links the ZFS of the sysroot: that
-# has debug checks, but needs no compiling. Static programs run with any C library.
+# what they need in a cluster only. Static programs run with any C library.
 build() {
   step "building the command cask, the target and the replica"
   hack/setup.sh --local
-  local flags=(-trimpath -buildvcs=false -tags "netgo,osusergo,without_kubernetes") programs=(./cmd/kubectl-cask ./cmd/target ./cmd/replica)
+  local flags=(-trimpath -buildvcs=false -tags "netgo,osusergo,without_kubernetes,$ZFS_TAG") programs=(./cmd/kubectl-cask ./cmd/target ./cmd/replica)
   export CGO_ENABLED=1
-  with_sysroot
+  with_zfs
   mkdir -p "$BIN"
   GOGC=$COMPILER_GOGC go build -v "${flags[@]}" -ldflags -extldflags=-static -o "$BIN/" "${programs[@]}" 2>&1 | progress "packages" "$(go list -deps "${flags[@]}" "${programs[@]}" | wc -l)"
   ln -sf target "$BIN/cask-target"

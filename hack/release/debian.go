@@ -20,18 +20,18 @@ import (
 type library struct{ name, license string }
 
 var (
-	zfs   = library{"libzfslinux-dev", "CDDL-1.0"}
+	zfs   = library{"zfs-linux", "CDDL-1.0"}
 	glibc = library{"libc6-dev", "LGPL-2.1-or-later"}
 )
 
 // libraries are by the name that the linker knows them by.
 var libraries = map[string]library{
-	"cask-zpool": zfs, "zfs_core": zfs, "nvpair": zfs,
-	"jemalloc": {"libjemalloc-dev", "BSD-2-Clause"},
-	"lz4":      {"liblz4-dev", "BSD-2-Clause"},
-	"tirpc":    {"libtirpc-dev", "BSD-3-Clause"},
-	"z":        {"zlib1g-dev", "Zlib"},
-	"dl":       glibc, "rt": glibc, "m": glibc, "pthread": glibc,
+	"cask-zpool": zfs,
+	"jemalloc":   {"libjemalloc-dev", "BSD-2-Clause"},
+	"lz4":        {"liblz4-dev", "BSD-2-Clause"},
+	"tirpc":      {"libtirpc-dev", "BSD-3-Clause"},
+	"z":          {"zlib1g-dev", "Zlib"},
+	"dl":         glibc, "rt": glibc, "m": glibc, "pthread": glibc,
 }
 
 // linked are the packages of the C libraries that a Go package links.
@@ -53,7 +53,7 @@ func linked(dir, arch string, debian []part) ([]part, error) {
 			return nil, fmt.Errorf("%s links lib%s, whose package and license are unknown", dir, name)
 		}
 		for _, p := range debian {
-			if p.name == from.name && strings.Contains(p.url, "arch="+arch) {
+			if p.name == from.name && (strings.Contains(p.url, "arch="+arch) || strings.Contains(p.url, "arch=source")) {
 				p.license, p.relation = from.license, common.TypeRelationshipStaticLink
 				found[p.name] = p
 			}
@@ -101,10 +101,11 @@ func packagesIn(name string) ([]part, error) {
 		if name := fields.Get("Package"); name != "" {
 			source, _, _ := strings.Cut(fields.Get("Source"), " ")
 			version, arch := fields.Get("Version"), fields.Get("Architecture")
-			parts = append(parts, part{
-				name: name, version: version, source: "Debian's source package " + cmp.Or(source, name),
-				url: "pkg:deb/debian/" + name + "@" + url.QueryEscape(version) + "?arch=" + arch + "&distro=debian-" + cmp.Or(os.Getenv("DEBIAN"), "12"),
-			})
+			address := "pkg:deb/debian/" + name + "@" + url.QueryEscape(version) + "?arch=" + arch
+			if arch != "source" { // the authors' archive is the same in every release of Debian
+				address += "&distro=debian-" + cmp.Or(os.Getenv("DEBIAN"), "12")
+			}
+			parts = append(parts, part{name: name, version: version, source: "Debian's source package " + cmp.Or(source, name), url: address})
 		}
 		if errors.Is(err, io.EOF) {
 			return parts, nil

@@ -10,14 +10,14 @@ import (
 	"github.com/spdx/tools-golang/spdxlib"
 )
 
-const status = `Package: libzfslinux-dev
-Source: zfs-linux
-Version: 2.1.11-1+deb12u1
-Architecture: amd64
-Description: headers
- in two lines
+const status = `Package: zfs-linux
+Version: 2.4.5
+Architecture: source
 
 Package: libjemalloc-dev
+Source: jemalloc
+Description: headers
+ in two lines
 Version: 5.3.0-1
 Architecture: amd64
 
@@ -72,7 +72,7 @@ func TestContents(t *testing.T) {
 		for _, p := range doc.Packages {
 			versions[p.PackageName] = p.PackageVersion
 		}
-		for _, name := range []string{"github.com/spdx/tools-golang", "libjemalloc-dev", "liblz4-dev", "libtirpc-dev", "libzfslinux-dev", "zlib1g-dev"} {
+		for _, name := range []string{"github.com/spdx/tools-golang", "libjemalloc-dev", "liblz4-dev", "libtirpc-dev", "zfs-linux", "zlib1g-dev"} {
 			if versions[name] == "" {
 				t.Errorf("%s is missing: %v", name, versions)
 			}

@@ -60,7 +60,7 @@ func TestEachCommandRunsATest(t *testing.T) {
 
 func (f testFunction) isBuiltWith(tags ...string) bool {
 	return f.constraint == nil || f.constraint.Eval(func(tag string) bool {
-		return tag == "linux" || tag == "cgo" || slices.Contains(tags, tag)
+		return tag == "linux" || tag == "caskzfs" || slices.Contains(tags, tag)
 	})
 }
 

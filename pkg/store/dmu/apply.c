@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Operations. Each one changes content and mark in one transaction. */
 #include "volume.h"
@@ -16,7 +16,7 @@ trace_zeroes(cask_vol *v, const op_t *op, dmu_tx_t *tx)
 	uint64_t bs = v->block_size, end = op->off + op->len;
 
 	for (uint64_t n, off = op->off; off < end; off += n) {
-		n = MIN(P2ALIGN(off, bs) + bs, end) - off;
+		n = MIN(align_down(off, bs) + bs, end) - off;
 		if (all_zero(data_of(op) + (off - op->off), n))
 			ghost_add(v, off, n, tx);
 	}
@@ -30,7 +30,8 @@ write_one(cask_vol *v, const op_t *op, int zeroes, dmu_tx_t *tx)
 	if (op->len > 0) {
 		zfs_locked_range_t *lr = zfs_rangelock_enter(&v->ranges,
 		    op->off, op->len, RL_WRITER);
-		dmu_write_by_dnode(v->dn, op->off, op->len, data, tx);
+		dmu_write_by_dnode(v->dn, op->off, op->len, data, tx,
+		    DMU_READ_PREFETCH);
 		zfs_rangelock_exit(lr);
 	}
 	mark_advance(v, op->seq, 0, 0, tx);

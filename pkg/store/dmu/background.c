@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Long calls run on threads of C's, so that they keep no processor of Go's. */
 #include "volume.h"
@@ -40,7 +40,8 @@ perform(background_t *b)
 	case CASK_CALL_WRITE_BACK:
 		return (write_back_table(b->vol, b->words, c));
 	case CASK_CALL_TRIM:
-		b->async.done = trim_pool(b->vol, c->n);
+		b->async.done = trim_next(b->vol->spa, b->vol->trimmer,
+		    &b->vol->next_trim, c->n);
 		return (0);
 	case CASK_CALL_REDO:
 		return (redo_writes(b->vol, (const op_t *)b->words, c->n));

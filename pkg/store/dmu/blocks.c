@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * The blocks that a change touches: those that it covers in part have to be

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * What has changed since a checkpoint: blocks and holes that were born after
@@ -197,9 +197,9 @@ visit(spa_t *spa, zilog_t *zilog, const blkptr_t *bp,
 		return (0);
 	uint64_t span = c->block_size *
 	    bp_span_in_blocks(dnp->dn_indblkshift, zb->zb_level);
-	if (bp->blk_birth > c->since)
+	if (BP_GET_LOGICAL_BIRTH(bp) > c->since)
 		collect(c, zb->zb_blkid * span, span);
-	else if (bp->blk_birth == 0)
+	else if (BP_GET_LOGICAL_BIRTH(bp) == 0)
 		collect_zeroed(c, zb->zb_blkid * span, span);
 	return (0);
 }

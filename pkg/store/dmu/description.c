@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The description of the volume, in object 7. */
 #include "volume.h"
@@ -18,8 +18,10 @@ write_description(cask_vol *v, const char *blocks, uint64_t bytes)
 		e = dmu_object_claim(v->os, DESCRIPTION_OBJ,
 		    DMU_OT_PLAIN_OTHER, DESCRIPTION_BLOCK, DMU_OT_NONE, 0, tx);
 	}
-	if (e == 0)
-		dmu_write(v->os, DESCRIPTION_OBJ, 0, bytes, blocks, tx);
+	if (e == 0) {
+		dmu_write(v->os, DESCRIPTION_OBJ, 0, bytes, blocks, tx,
+		    DMU_READ_NO_PREFETCH);
+	}
 	dmu_tx_commit(tx);
 	return (e);
 }

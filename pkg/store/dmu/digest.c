@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Digests of parts of the volume, without reading data. They cover what block

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Reads of one block by its pointer, without a dbuf, the ARC or a zio. Those

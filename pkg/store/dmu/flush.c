@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* How changes become stable: by the intent log, or with their TXG. */
 #include "volume.h"
@@ -23,7 +23,7 @@ cask_flush(cask_vol *v)
 		return (CASK_SUSPENDED);
 	log_rewind(v->spa, &v->rewound);
 	inline_log_begin(v->zil);
-	zil_commit(v->zil, DATA_OBJ);
+	int e = zil_commit(v->zil, DATA_OBJ);
 	inline_log_end();
-	return (file_flush(v->path));
+	return (e != 0 ? CASK_SUSPENDED : file_flush(v->path));
 }

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Changes that birth times do not show.
@@ -194,7 +194,7 @@ int
 has_zero_piece(cask_vol *v, uint64_t off, uint64_t len, const char *data)
 {
 	for (uint64_t end = off + len; off < end; ) {
-		uint64_t n = MIN(P2ALIGN(off, v->block_size) + v->block_size,
+		uint64_t n = MIN(align_down(off, v->block_size) + v->block_size,
 		    end) - off;
 		if (all_zero(data, n))
 			return (1);
@@ -228,7 +228,7 @@ region_set(cask_vol *v, uint64_t off, uint64_t len, dmu_tx_t *tx)
 	while (i <= last) {
 		uint64_t n = MIN(max - i % max, last - i + 1);
 		dmu_write(v->os, REGION_OBJ, i * sizeof (uint64_t),
-		    n * sizeof (uint64_t), txgs, tx);
+		    n * sizeof (uint64_t), txgs, tx, DMU_READ_NO_PREFETCH);
 		i += n;
 	}
 }

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* ZFS's labels, read before the pool is imported. */
 #include "volume.h"
@@ -17,7 +17,7 @@
 static int
 scan_labels(const char *path, uint64_t size, char *buf, nvlist_t **label)
 {
-	uint64_t end = P2ALIGN(size, LABEL_SIZE);
+	uint64_t end = align_down(size, LABEL_SIZE);
 	uint64_t at[] = { 0, LABEL_SIZE, end - 2 * LABEL_SIZE,
 	    end - LABEL_SIZE };
 	int none = ENOENT;	/* why there is no label */
@@ -58,7 +58,7 @@ label_read(const char *path, nvlist_t **label)
 static void
 copy_string(nvlist_t *nv, const char *key, char *out, size_t len)
 {
-	char *s;
+	const char *s;
 
 	if (nvlist_lookup_string(nv, key, &s) != 0)
 		s = "";

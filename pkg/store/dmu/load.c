@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* What a write needs before the journal takes it: see journal.Pool.Load. */
 #include "volume.h"

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Records of the intent log: with them an operation survives a crash before its
@@ -6,9 +6,11 @@
  *
  * A write is one or more TX_WRITE records with its data. In memory, a record
  * may refer to the caller's data (log_fetch). The last record has the Seq in
- * lr_blkoff, which ZFS does not use any more. Earlier pieces have LR_MORE
- * there. An unmap is one TX_TRUNCATE record, with the Seq in a word behind it.
- * Stock ZFS ignores both when it replays the log, and gets the right content.
+ * lr_flags. Earlier pieces have LR_MORE there. An unmap is one TX_TRUNCATE
+ * record, with the Seq in a word behind it.
+ *
+ * ZFS adds LR_WRITE_CONT to the later pieces of a record that it splits. Keep
+ * that off the disk: older replicas would take it for a part of the Seq.
  */
 #include "volume.h"
 
@@ -22,7 +24,7 @@ record(cask_vol *v, uint64_t off, uint64_t len, uint64_t tag, uint64_t room)
 	lr->lr_foid = DATA_OBJ;
 	lr->lr_offset = off;
 	lr->lr_length = len;
-	lr->lr_blkoff = tag;
+	lr->lr_flags = tag;
 	BP_ZERO(&lr->lr_blkptr);
 	itx->itx_wr_state = room > 0 ? WR_COPIED : WR_NEED_COPY;
 	itx->itx_private = v;
@@ -48,8 +50,9 @@ log_piece(cask_vol *v, uint64_t off, uint64_t len, const char *data,
 static ended_list_t let_go;
 
 static void
-put_let_go(void *arg)
+put_let_go(void *arg, int error)
 {
+	(void) error;
 	(void) ended_put(&let_go, arg);
 }
 
@@ -70,7 +73,7 @@ cask_let_go(uint64_t *numbers, uint64_t max)
 typedef struct {
 	const char *data;
 	uint64_t off;	/* of data in the volume */
-	uint64_t end;
+	uint64_t seq;
 } from_t;
 
 _Static_assert(sizeof (from_t) <= sizeof (blkptr_t), "fits");
@@ -87,8 +90,7 @@ log_fetch(void *arg, uint64_t arg2, lr_write_t *lr, char *buf, struct lwb *lwb,
 
 	(void) arg, (void) arg2, (void) lwb, (void) zio;
 	memcpy(buf, from->data + (lr->lr_offset - from->off), lr->lr_length);
-	if (lr->lr_offset + lr->lr_length < from->end)
-		lr->lr_blkoff = LR_MORE;
+	lr->lr_flags = lr->lr_flags & LR_WRITE_MORE ? LR_MORE : from->seq;
 	BP_ZERO(&lr->lr_blkptr);
 	return (0);
 }
@@ -97,7 +99,7 @@ log_fetch(void *arg, uint64_t arg2, lr_write_t *lr, char *buf, struct lwb *lwb,
 static void
 log_reference(cask_vol *v, const op_t *op, dmu_tx_t *tx)
 {
-	itx_t *itx = record(v, op->off, op->len, op->seq, 0);
+	itx_t *itx = record(v, op->off, op->len, 0, 0);
 	from_t *from = (from_t *)&((lr_write_t *)&itx->itx_lr)->lr_blkptr;
 	ended_t *stay = malloc(sizeof (*stay));
 
@@ -105,7 +107,7 @@ log_reference(cask_vol *v, const op_t *op, dmu_tx_t *tx)
 	stay->number = op->number;
 	from->data = data_of(op);
 	from->off = op->off;
-	from->end = op->off + op->len;
+	from->seq = op->seq;
 	itx->itx_callback = put_let_go;
 	itx->itx_callback_data = stay;
 	zil_itx_assign(v->zil, itx, tx);

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Content that the replay of the log gives up.
@@ -62,7 +62,7 @@ lost_note(cask_vol *v)
 		char text[CASK_LOST_BYTES] = "";
 		print_t p = { text, sizeof (text), gap };
 
-		range_tree_walk(v->lost, join_range, &p);
+		zfs_range_tree_walk(v->lost, join_range, &p);
 		print_range(&p);
 		if (!p.full) {
 			return (dsl_prop_set_string(v->name, PROP_LOST,
@@ -81,12 +81,12 @@ load(cask_vol *v)
 	unsigned long long off, len;
 	int n;
 
-	v->lost = range_tree_create(NULL, RANGE_SEG64, NULL, 0, 0);
+	v->lost = ranges_create();
 	if (cask_lost(v, text) != 0)
 		return;
 	for (; sscanf(at, "%llu+%llu %n", &off, &len, &n) == 2; at += n) {
-		range_tree_clear(v->lost, off, len);
-		range_tree_add(v->lost, off, len);
+		zfs_range_tree_clear(v->lost, off, len);
+		zfs_range_tree_add(v->lost, off, len);
 	}
 }
 
@@ -95,8 +95,8 @@ lost_add(cask_vol *v, uint64_t off, uint64_t len)
 {
 	if (v->lost == NULL)
 		load(v);
-	range_tree_clear(v->lost, off, len);
-	range_tree_add(v->lost, off, len);
+	zfs_range_tree_clear(v->lost, off, len);
+	zfs_range_tree_add(v->lost, off, len);
 }
 
 typedef struct {
@@ -155,7 +155,7 @@ lost_below(cask_vol *v, const op_t *op)
 		if (unreadable(v, bad.blkid[i]))
 			e = overwrite(v, bad.blkid[i]);
 		else
-			range_tree_clear(v->lost, bad.blkid[i] *
+			zfs_range_tree_clear(v->lost, bad.blkid[i] *
 			    v->block_size, v->block_size);
 	}
 	return (e);
@@ -165,7 +165,7 @@ void
 lost_written(cask_vol *v, const op_t *op)
 {
 	if (v->lost != NULL && op->len > 0)
-		range_tree_clear(v->lost, op->off, op->len);
+		zfs_range_tree_clear(v->lost, op->off, op->len);
 }
 
 void
@@ -173,8 +173,8 @@ lost_free(cask_vol *v)
 {
 	if (v->lost == NULL)
 		return;
-	range_tree_vacate(v->lost, NULL, NULL);
-	range_tree_destroy(v->lost);
+	zfs_range_tree_vacate(v->lost, NULL, NULL);
+	zfs_range_tree_destroy(v->lost);
 }
 
 int

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 package dmu_test
 
@@ -17,7 +17,7 @@ import (
 )
 
 // shippedTests measure memory or space, or are too slow with ZFS's assertions. With -short, a build
-// with the shipped ZFS (tag caskzfs) runs only these, and a build with the distribution's ZFS runs
+// with the shipped ZFS runs only these, and a build with the tag zfsassertions runs
 // all others. So the two builds together run each test once.
 var shippedTests = []any{
 	TestAgedExtent, TestCompression, TestIdleGivesMemoryBack, TestMemoryBound, TestMemoryOfGrownVolume, TestMemoryOfLargestVolume,
@@ -51,11 +51,11 @@ func selectTestsOfBuild() {
 	}
 	pattern := "^(" + strings.Join(names, "|") + ")$"
 	if shippedZFS {
-		fmt.Println("-short with the shipped ZFS: the other tests run without the tag caskzfs")
+		fmt.Println("-short with the shipped ZFS: the other tests run with the tag zfsassertions")
 		setFlag("test.run", pattern)
 		return
 	}
-	fmt.Println("-short with ZFS's assertions: the other tests run with the tag caskzfs")
+	fmt.Println("-short with ZFS's assertions: the other tests run without the tag zfsassertions")
 	setFlag("test.skip", pattern)
 }
 

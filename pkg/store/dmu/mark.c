@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The mark record: the mark, the size that changes with it, and checkpoints. */
 #include "volume.h"

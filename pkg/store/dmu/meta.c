@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The replica's record, in object 4. */
 #include "volume.h"
@@ -19,7 +19,8 @@ cask_set_meta(cask_vol *v, const void *buf, uint64_t len)
 	if (e != 0)
 		return (e);
 	uint64_t txg = dmu_tx_get_txg(tx);
-	dmu_write(v->os, META_OBJ, 0, META_BYTES, block, tx);
+	dmu_write(v->os, META_OBJ, 0, META_BYTES, block, tx,
+	    DMU_READ_NO_PREFETCH);
 	dmu_tx_commit(tx);
 	return (wait_stable(v, txg));
 }

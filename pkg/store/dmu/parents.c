@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * A cache of parents: the indirect blocks right above the records. It has them
@@ -33,7 +33,7 @@ parents_keep(parents_t *c, uint64_t id, const blkptr_t *bp, const char *raw)
 	if (c->slots == NULL)
 		VERIFY((c->slots = calloc(c->n, sizeof (*c->slots))) != NULL);
 	struct kept_parent *k = &c->slots[id % c->n];
-	if (k->id != id || k->bp.blk_birth < bp->blk_birth) {
+	if (k->id != id || BP_GET_BIRTH(&k->bp) < BP_GET_BIRTH(bp)) {
 		*k = (struct kept_parent){ *bp, id,
 		    realloc(k->raw, BP_GET_PSIZE(bp)) };
 		VERIFY3P(k->raw, !=, NULL);
@@ -45,13 +45,20 @@ parents_keep(parents_t *c, uint64_t id, const blkptr_t *bp, const char *raw)
 int
 block_unpack(const blkptr_t *bp, char *raw, void *to)
 {
-	if (BP_GET_COMPRESS(bp) != ZIO_COMPRESS_OFF) {
-		return (zio_decompress_data_buf(BP_GET_COMPRESS(bp), raw, to,
-		    BP_GET_PSIZE(bp), BP_GET_LSIZE(bp), NULL) == 0 ? 0 : EIO);
+	abd_t packed, whole;
+
+	if (BP_GET_COMPRESS(bp) == ZIO_COMPRESS_OFF) {
+		if (to != raw)
+			memcpy(to, raw, BP_GET_LSIZE(bp));
+		return (0);
 	}
-	if (to != raw)
-		memcpy(to, raw, BP_GET_LSIZE(bp));
-	return (0);
+	(void) abd_get_from_buf_struct(&packed, raw, BP_GET_PSIZE(bp));
+	(void) abd_get_from_buf_struct(&whole, to, BP_GET_LSIZE(bp));
+	int e = zio_decompress_data(BP_GET_COMPRESS(bp), &packed, &whole,
+	    BP_GET_PSIZE(bp), BP_GET_LSIZE(bp), NULL);
+	abd_free(&whole);
+	abd_free(&packed);
+	return (e == 0 ? 0 : EIO);
 }
 
 /* Unpacking is a large part of what a small request costs. */

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The pool on its one extent. */
 #include "volume.h"
@@ -21,16 +21,22 @@ root_of(nvlist_t *leaf, uint64_t guid)
 		fnvlist_add_uint64(root, ZPOOL_CONFIG_ID, 0);
 		fnvlist_add_uint64(root, ZPOOL_CONFIG_GUID, guid);
 	}
-	fnvlist_add_nvlist_array(root, ZPOOL_CONFIG_CHILDREN, &leaf, 1);
+	fnvlist_add_nvlist_array(root, ZPOOL_CONFIG_CHILDREN,
+	    (const nvlist_t *const *)&leaf, 1);
 	return (root);
 }
+
+/* Frozen: a pool has the features of ZFS 2.1, so that it opens there. */
+#define	FEATURES	(SPA_FEATURE_DRAID + 1)
+
+_Static_assert(FEATURES == 34, "ZFS adds features at the end");
 
 static nvlist_t *
 pool_props(void)
 {
 	nvlist_t *props = fnvlist_alloc();
 
-	for (int i = 0; i < SPA_FEATURES; i++) {
+	for (int i = 0; i < FEATURES; i++) {
 		char name[128];
 		(void) snprintf(name, sizeof (name), "feature@%s",
 		    spa_feature_table[i].fi_uname);
@@ -43,8 +49,6 @@ pool_props(void)
 	return (props);
 }
 
-extern int zfs_vdev_min_ms_count;
-
 /*
  * The log has a metaslab of its own: 64 MiB of a small extent, at most a
  * thirty-second of a larger one.
@@ -54,8 +58,10 @@ size_metaslabs(const char *path)
 {
 	struct stat64 st;
 
-	if (stat64(path, &st) == 0)
-		zfs_vdev_min_ms_count = MAX(16, MIN(64, st.st_size >> 25));
+	if (stat64(path, &st) == 0) {
+		set_tunable("zfs_vdev_min_ms_count",
+		    MAX(16, MIN(64, st.st_size >> 25)));
+	}
 }
 
 static int
@@ -98,7 +104,7 @@ create_objects(objset_t *os, void *arg, cred_t *cr, dmu_tx_t *tx)
 	VERIFY0(dmu_object_claim(os, REGION_OBJ, DMU_OT_UINT64_OTHER,
 	    REGION_BLOCK, DMU_OT_NONE, 0, tx));
 	mark_init(&m, g->size, g->block_size);
-	dmu_write(os, MARK_OBJ, 0, sizeof (m), &m, tx);
+	dmu_write(os, MARK_OBJ, 0, sizeof (m), &m, tx, DMU_READ_NO_PREFETCH);
 }
 
 static int
@@ -183,7 +189,7 @@ import_config(nvlist_t *label, const char *path)
 		if (nvlist_lookup_uint64(label, keys[i], &value) == 0)
 			fnvlist_add_uint64(config, keys[i], value);
 	}
-	char *comment;
+	const char *comment;
 	if (nvlist_lookup_string(label, ZPOOL_CONFIG_COMMENT, &comment) == 0)
 		fnvlist_add_string(config, ZPOOL_CONFIG_COMMENT, comment);
 	fnvlist_add_string(config, ZPOOL_CONFIG_POOL_NAME,
@@ -244,9 +250,9 @@ cask_expand(cask_vol *v)
 		return (e);
 	if (state != VDEV_STATE_HEALTHY)
 		return (EIO);
-	mutex_enter(&spa_namespace_lock);
+	spa_namespace_enter(FTAG);
 	spa_config_update(v->spa, SPA_CONFIG_UPDATE_POOL);
-	mutex_exit(&spa_namespace_lock);
+	spa_namespace_exit(FTAG);
 	return (wait_stable(v, 0));
 }
 
@@ -269,29 +275,4 @@ cask_export(const char *pool)
 		spa_close(spa, FTAG);
 	}
 	return (spa_export(pool, NULL, B_FALSE, B_FALSE));
-}
-
-typedef struct {
-	cask_vol *vol;
-	uint64_t small;
-	int found;
-} trim_t;
-
-static void
-trim(void *arg)
-{
-	trim_t *t = arg;
-
-	t->found = trim_next(t->vol->spa, &t->vol->next_trim, t->small);
-}
-
-/* The queue's thread does nothing else: trim_next needs that. */
-int
-trim_pool(cask_vol *v, uint64_t small)
-{
-	trim_t t = { v, small, 0 };
-
-	(void) taskq_dispatch(v->trimmer, trim, &t, TQ_SLEEP);
-	taskq_wait(v->trimmer);
-	return (t.found);
 }

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Reads.
@@ -51,8 +51,8 @@ read_some(cask_vol *v, uint64_t off, uint64_t *len, char *to)
 	blkptr_t bp;
 
 	while (at < end && !spilled_find(&v->spilled, at / size, &bp))
-		at = P2ALIGN(at, size) + size;
-	*len = MIN(at > off ? at : P2ALIGN(off, size) + size, end) - off;
+		at = align_down(at, size) + size;
+	*len = MIN(at > off ? at : align_down(off, size) + size, end) - off;
 	return (at > off ? read_blocks(v->dn, off, *len, to) :
 	    read_spilled(v, &bp, off, *len, to));
 }
@@ -145,7 +145,8 @@ read_ahead(void *arg, uint64_t level, uint64_t block, boolean_t issued)
 static int
 has_dbuf(dnode_t *dn, uint64_t block)
 {
-	dmu_buf_impl_t *db = dbuf_find(dn->dn_objset, dn->dn_object, 0, block);
+	dmu_buf_impl_t *db = dbuf_find(dn->dn_objset, dn->dn_object, 0, block,
+	    NULL);
 
 	if (db != NULL)
 		mutex_exit(&db->db_mtx);
@@ -264,8 +265,10 @@ start_locked(dnode_t *dn, const request_t *q, uint64_t first, uint64_t n,
 
 	for (uint64_t i = 0; i < n; i++)
 		read_part(&r->parts[i], stay);
-	if (__atomic_load_n(&r->async.answer, __ATOMIC_RELAXED) == 0)
-		dmu_zfetch(&dn->dn_zfetch, first, n, B_TRUE, B_TRUE, B_TRUE);
+	if (__atomic_load_n(&r->async.answer, __ATOMIC_RELAXED) == 0) {
+		dmu_zfetch(&dn->dn_zfetch, first, n, B_TRUE, B_TRUE, B_TRUE,
+		    B_FALSE);
+	}
 	if (is_last(r)) {
 		answer = r->async.answer;
 		free(r);

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * The replay of the intent log when a volume is opened. log.c describes the
@@ -81,7 +81,7 @@ static op_t
 next_piece(cask_vol *v, const op_t *op, uint64_t off, int *bad)
 {
 	uint64_t span = CHILDREN * v->block_size, end = op->off + op->len;
-	uint64_t to = P2ALIGN(off, span) + span;
+	uint64_t to = align_down(off, span) + span;
 	op_t piece = { .kind = op->kind, .off = off };
 
 	*bad = check_parents(v, off, 1) != 0;
@@ -108,7 +108,7 @@ replay_around_damage(cask_vol *v, const op_t *op)
 	v->zil->zl_replaying_seq = LR_NONE;
 	for (uint64_t off = op->off; e == 0 && off < op->off + op->len; ) {
 		op_t piece = next_piece(v, op, off, &bad);
-		uint64_t from = P2ALIGN(off, span);
+		uint64_t from = align_down(off, span);
 		off += piece.len;
 		if (bad)
 			lost_add(v, from, MIN(P2ROUNDUP(off, span), v->size) - from);
@@ -188,9 +188,9 @@ replay_write(cask_vol *v, const lr_write_t *lr)
 
 	if (lr->lr_common.lrc_reclen == sizeof (lr_write_t))
 		return (replay_foreign_write(v, lr));
-	if (lr->lr_blkoff & LR_MORE)
+	if (lr->lr_flags & LR_MORE)
 		return (keep_piece(v, lr));
-	op.seq = lr->lr_blkoff;
+	op.seq = lr->lr_flags & ~LR_WRITE_CONT;	/* of a stock zvol */
 	if (v->pieces_len > 0) {
 		e = keep_piece(v, lr);
 		op.off = v->pieces_off;

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 package dmu_test
 
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cask-storage/cask/pkg/block"
+	"github.com/cask-storage/cask/pkg/block/buffer"
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/dmu"
 )
@@ -64,7 +65,12 @@ func copyOf(t *testing.T, noJournal bool) (crashed, bool) {
 	}
 	txg := s.TXG()
 	c.middle = random(128 << 10)
-	write(s, writeOp(3, 4<<10, c.middle))
+	own := buffer.Get(len(c.middle)) // as in a replica, ZFS splits the record
+	defer own.Free()
+	copy(own.B, c.middle)
+	middle := writeOp(3, 4<<10, own.B)
+	middle.Own = own
+	write(s, middle)
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * The ring of the journal, and the feature that says when it counts.
@@ -77,7 +77,7 @@ make_block(cask_vol *v, uint64_t i, const char *zeroes)
 		dmu_object_set_checksum(v->os, RING_OBJ, ZIO_CHECKSUM_OFF, tx);
 		dmu_object_set_compress(v->os, RING_OBJ, ZIO_COMPRESS_OFF, tx);
 		dmu_write(v->os, RING_OBJ, i * RING_BLOCK, RING_BLOCK, zeroes,
-		    tx);
+		    tx, DMU_READ_NO_PREFETCH);
 	}
 	dmu_tx_commit(tx);
 	return (e);

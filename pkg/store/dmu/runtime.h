@@ -79,11 +79,14 @@ void log_rewind(spa_t *spa, uint64_t *rewound);
 /*
  * Give the file system what was freed in one metaslab: the next one from *next
  * on that has something. Of its small ranges only so many go, and the others
- * stay for a later call. Only on a thread that does nothing else
+ * stay for a later call. puncher is a queue whose thread does nothing else
  * (extent_punch). With CASK_TRIM_ALL, all free space of the next metaslab goes,
  * whenever it was freed and however small it is.
  */
-int trim_next(spa_t *spa, uint64_t *next, uint64_t small);
+int trim_next(spa_t *spa, taskq_t *puncher, uint64_t *next, uint64_t small);
+
+/* runtime_start.c: a name that ZFS does not know ends the process. */
+void set_tunable(const char *name, uint64_t value);
 
 /* Drop what is cached and clean, and give free memory back to the kernel. */
 void memory_give_back(spa_t *spa);

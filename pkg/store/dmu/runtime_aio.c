@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Linux AIO, by its system calls. What the kernel does not take goes to the

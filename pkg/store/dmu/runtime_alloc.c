@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Where ZFS puts blocks within a metaslab: into the longest free run, one after
@@ -11,38 +11,52 @@
 #include <sys/metaslab_impl.h>
 #include <sys/vdev_impl.h>
 
-static metaslab_ops_t *of_zfs;
+/* Each TXG compresses a block of each space map that it changes. */
+#define	SPACE_MAP_BLOCK	(16 << 10)
 
-/* Called with ms_lock held. Returns -1 when no free run is large enough. */
+/*
+ * Called with ms_lock held. Returns -1 when no free run is large enough. Only
+ * the log and gang blocks would take more than size.
+ */
 static uint64_t
-alloc_in_run(metaslab_t *ms, uint64_t size)
+alloc_in_run(metaslab_t *ms, uint64_t size, uint64_t most, uint64_t *taken)
 {
 	uint64_t *at = &ms->ms_lbas[0], *end = &ms->ms_lbas[1];
 
-	/* the log returns to its first blocks: log_rewind */
-	if (ms->ms_group == ms->ms_group->mg_vd->vdev_log_mg)
-		return (of_zfs->msop_alloc(ms, size));
+	if (most > size && metaslab_largest_allocatable(ms) >= most)
+		size = most;
 	if (*at + size > *end ||
-	    !range_tree_contains(ms->ms_allocatable, *at, size)) {
+	    !zfs_range_tree_contains(ms->ms_allocatable, *at, size)) {
 		if (metaslab_largest_allocatable(ms) < size)
 			return (-1ULL);
-		range_seg_t *run =
+		zfs_range_seg_t *run =
 		    zfs_btree_last(&ms->ms_allocatable_by_size, NULL);
-		*at = rs_get_start(run, ms->ms_allocatable);
-		*end = rs_get_end(run, ms->ms_allocatable);
+		*at = zfs_rs_get_start(run, ms->ms_allocatable);
+		*end = zfs_rs_get_end(run, ms->ms_allocatable);
 	}
 	uint64_t off = *at;
 	*at += size;
+	*taken = size;
 	return (off);
 }
 
-static metaslab_ops_t in_runs = { alloc_in_run };
-
+/* The log's own metaslab has another class: see log_rewind. */
 void
-alloc_init(void)
+spa_activate_os(spa_t *spa)
 {
-	of_zfs = zfs_metaslab_ops;
-	zfs_metaslab_ops = &in_runs;
+	static const metaslab_ops_t in_runs = { "runs", alloc_in_run };
+
+	spa_normal_class(spa)->mc_ops = &in_runs;
+}
+
+uint64_t __real_space_map_alloc(objset_t *os, int block_size, dmu_tx_t *tx);
+
+/* ZFS has no tunable for this, so the linker sends its calls here. */
+uint64_t
+__wrap_space_map_alloc(objset_t *os, int block_size, dmu_tx_t *tx)
+{
+	return (__real_space_map_alloc(os, MIN(block_size, SPACE_MAP_BLOCK),
+	    tx));
 }
 
 /*

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Calls for which no thread of Go's waits in C. An eventfd tells Go when one

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * ZFS's condition variables, in place of libzpool's. Before a thread sleeps, it

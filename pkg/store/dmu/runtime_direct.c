@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Transfers to and from a pool's extent that are no zios: the caller owns the
@@ -182,8 +182,8 @@ read_done(io_t *io, int error)
 		return;
 	}
 	taskq_init_ent(&s->task);
-	spa_taskq_dispatch_ent(s->spa, ZIO_TYPE_READ, ZIO_TASKQ_INTERRUPT,
-	    read_ended, s, 0, &s->task);
+	taskq_dispatch_ent(s->spa->spa_zio_taskq[ZIO_TYPE_READ]
+	    [ZIO_TASKQ_INTERRUPT].stqs_taskq[0], read_ended, s, 0, &s->task);
 }
 
 /*

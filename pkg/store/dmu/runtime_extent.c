@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * The files of extents, and the first failure of each. After a failed flush it

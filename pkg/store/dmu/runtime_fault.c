@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* For tests: calls on the files of extents that fail. */
 #include "runtime_impl.h"

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Writes that wait for space in the extent's file system. To ZFS that is a slow

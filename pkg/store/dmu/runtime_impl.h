@@ -33,7 +33,7 @@ typedef struct queue {
 	int elsewhere;		/* tasks that other threads run; atomic */
 	/* what ZFS uses the queue for: see taskq_create */
 	int completions;
-	int log;
+	int writes;
 	int claims;
 } queue_t;
 
@@ -59,7 +59,7 @@ taskq_ent_t *ring_take(taskq_ent_t *head);
  * runtime_inline.c: tasks that a thread runs itself. inline_take returns 1 when
  * this thread keeps the task.
  */
-int inline_take(queue_t *q, taskq_ent_t *t);
+int inline_take(queue_t *q, taskq_ent_t *t, int front);
 /*
  * Between begin and end, this thread keeps what completed I/O leads to in head.
  */
@@ -74,7 +74,7 @@ void inline_completions_end(void);
 int inline_log_run(kmutex_t *held);
 /* Give that log write to its queue. */
 void inline_log_hand_over(void);
-/* Does this thread run a task that writes the log? */
+/* Does this thread run the log write that it has kept? */
 int inline_writes_log(void);
 
 typedef enum { IO_READ, IO_WRITE, IO_FLUSH, IO_DISCARD } io_kind_t;
@@ -225,8 +225,5 @@ int io_stays(void);
 
 /* runtime_kernel.c: the bound of the ARC; set before ZFS starts */
 extern uint64_t cache_bytes;
-
-/* runtime_alloc.c, for pools that are opened later */
-void alloc_init(void);
 
 #endif

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Tasks that a thread runs itself, so that no other thread has to be woken:
@@ -17,10 +17,11 @@ static __thread struct {
 	zilog_t *zilog;		/* NULL: this thread flushes none */
 	queue_t *q;
 	taskq_ent_t *t;		/* or NULL */
+	int running;
 } kept;
 
 int
-inline_take(queue_t *q, taskq_ent_t *t)
+inline_take(queue_t *q, taskq_ent_t *t, int front)
 {
 	if (completions != NULL && q->completions) {
 		/*
@@ -32,7 +33,7 @@ inline_take(queue_t *q, taskq_ent_t *t)
 		ring_insert(completions->tqent_prev, t);
 		return (1);
 	}
-	if (kept.zilog != NULL && q->log) {
+	if (kept.zilog != NULL && q->writes && front) {
 		inline_log_hand_over();
 		kept.q = q;
 		kept.t = t;
@@ -70,9 +71,7 @@ inline_completions_end(void)
 int
 inline_writes_log(void)
 {
-	const queue_t *q = queue_current();
-
-	return (q != NULL && q->log);
+	return (kept.running && queue_current() == kept.q);
 }
 
 /*
@@ -101,7 +100,7 @@ inline_log_hand_over(void)
 	if (t == NULL)
 		return;
 	kept.t = NULL;
-	queue_put_entry(kept.q, t, 0);
+	queue_put_entry(kept.q, t, 1);
 }
 
 int
@@ -120,7 +119,9 @@ inline_log_run(kmutex_t *held)
 	kept.t = NULL;
 	kept.zilog = NULL;	/* do not keep writes of other flushes */
 	mutex_exit(held);
+	kept.running = 1;
 	queue_run(kept.q, t);
+	kept.running = 0;
 	mutex_enter(held);
 	kept.zilog = zilog;
 	return (1);

@@ -1,10 +1,11 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * What ZFS asks the kernel for, in place of libzpool's versions. Those are made
  * for tests: they simulate a machine that is short of memory now and then.
  */
 #include "runtime_impl.h"
+#include <sys/abd_impl.h>
 #include <sys/arc_impl.h>
 
 uint64_t cache_bytes;
@@ -34,6 +35,14 @@ arc_all_memory(void)
 	return (MAX(256ULL << 20, 4 * cache_bytes));
 }
 
+/* The data of a block is in one piece, not in pages. */
+boolean_t
+abd_size_alloc_linear(size_t size)
+{
+	(void) size;
+	return (B_TRUE);
+}
+
 /*
  * ZFS ends the process when it cannot continue. A process that ends like this
  * at each start has a damaged extent, and this text is the only trace.
@@ -57,6 +66,13 @@ libspl_assertf(const char *file, const char *func, int line, const char *format,
 	(void) fprintf(stderr, "ASSERT at %s:%d:%s()\n", file, line, func);
 	va_start(args, format);
 	vpanic(format, args);
+}
+
+/* All that libzpool needs of libzutil, for debug messages. */
+const char *
+zfs_basename(const char *path)
+{
+	return (basename(path));
 }
 
 /* xorshift: libzpool reads /dev/urandom each time. */

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * ZFS's lz4 by liblz4, which is faster than the version of 2012 in ZFS. The
@@ -7,6 +7,7 @@
  * encrypted data the attempt would cost more than the rest of a small write.
  */
 #include "runtime.h"
+#include <sys/zio_compress.h>
 #include <endian.h>
 #include <lz4.h>
 
@@ -38,8 +39,8 @@ is_noise(const uint8_t *p, size_t len)
 }
 
 /* Returns s_len when it does not fit into d_len bytes. */
-size_t
-lz4_compress_zfs(void *s_start, void *d_start, size_t s_len, size_t d_len,
+static size_t
+zfs_lz4_compress_buf(void *s_start, void *d_start, size_t s_len, size_t d_len,
     int level)
 {
 	char *d = d_start;
@@ -67,14 +68,17 @@ block_length(const void *packed, size_t len)
 	return (n <= len - HEADER ? n : 0);
 }
 
-int
-lz4_decompress_zfs(void *s_start, void *d_start, size_t s_len, size_t d_len,
-    int level)
+static int
+zfs_lz4_decompress_buf(void *s_start, void *d_start, size_t s_len,
+    size_t d_len, int level)
 {
 	(void) level;
 	return (LZ4_decompress_safe((char *)s_start + HEADER, d_start,
-	    block_length(s_start, s_len), d_len) < 0);
+	    block_length(s_start, s_len), d_len) != d_len);
 }
+
+ZFS_COMPRESS_WRAP_DECL(zfs_lz4_compress)
+ZFS_DECOMPRESS_WRAP_DECL(zfs_lz4_decompress)
 
 int
 lz4_unpack_start(const char *packed, size_t len, void *to, int n)

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * For tests: an undo log of what a loss of power could undo. It has the old

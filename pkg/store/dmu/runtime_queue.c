@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Queues of tasks. Threads start only when there is work for them. A thread is

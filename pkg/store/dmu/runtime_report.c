@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * What ZFS reports to an administrator: blocks that it cannot read, suspended

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Requests to extents' files, and how many of them there were. */
 #include "runtime_impl.h"

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * ZFS's task queues, in place of libzpool's, which wake a thread for each of
@@ -9,7 +9,7 @@
  */
 #include "runtime_impl.h"
 
-#define	LOG_QUEUE	"z_wr_iss_h"	/* writes of the intent log */
+#define	WRITE_QUEUE	"z_wr_iss"	/* those of the log go to its front */
 #define	CLAIM_QUEUE	"z_cl_iss"	/* claims of log blocks, and retries */
 
 taskq_t *system_taskq;
@@ -22,10 +22,7 @@ queue_of(taskq_t *tq)
 	return ((queue_t *)tq);
 }
 
-/*
- * ZFS asks for many threads because each waits for a disk. Here only those that
- * write the log do.
- */
+/* ZFS asks for many threads because each waits for a disk. Here none does. */
 static int
 thread_count(const char *name, int n, uint_t flags)
 {
@@ -33,7 +30,7 @@ thread_count(const char *name, int n, uint_t flags)
 
 	if (flags & TASKQ_THREADS_CPU_PCT)
 		n = MAX((cpus * n + 99) / 100, 1);
-	if (strncmp(name, "z_", 2) == 0 && strcmp(name, LOG_QUEUE) != 0)
+	if (strncmp(name, "z_", 2) == 0)
 		n = MIN(n, MAX(cpus, 2));
 	return (MAX(n, 1));
 }
@@ -45,11 +42,20 @@ taskq_create(const char *name, int nthreads, pri_t pri, int minalloc,
 	queue_t *q = queue_create(name, thread_count(name, nthreads, flags));
 
 	(void) pri, (void) minalloc, (void) maxalloc;
-	q->log = strcmp(name, LOG_QUEUE) == 0;
+	q->writes = strncmp(name, WRITE_QUEUE, strlen(WRITE_QUEUE)) == 0;
 	q->claims = strcmp(name, CLAIM_QUEUE) == 0;
 	q->completions = strncmp(name, "z_wr_int", 8) == 0 ||
 	    strncmp(name, "z_rd_int", 8) == 0;
 	return (&q->tq);
+}
+
+/* ZFS looks for its thread in the list, and else takes any allocator. */
+taskq_t *
+taskq_create_synced(const char *name, int nthreads, pri_t pri, int minalloc,
+    int maxalloc, uint_t flags, kthread_t ***threads)
+{
+	*threads = kmem_zalloc(nthreads * sizeof (**threads), KM_SLEEP);
+	return (taskq_create(name, nthreads, pri, minalloc, maxalloc, flags));
 }
 
 void
@@ -70,15 +76,11 @@ taskq_dispatch(taskq_t *tq, task_func_t func, void *arg, uint_t flags)
  * queue of claims (zio_done). It does so at full speed, and reports nothing,
  * for as long as the reason stays. Here the pool is suspended instead, as when
  * there is no space, and is never resumed.
- *
- * Do not let ZFS repeat a write: 2.1 changes a parent's count of children
- * without its lock then (fixed by OpenZFS 390f6c1190, "zio: lock parent zios
- * when updating wait counts on reexecute").
  */
 static int
 gives_up(const queue_t *q, const zio_t *zio)
 {
-	if (!q->claims || zio->io_reexecute == 0)
+	if (!q->claims || !(zio->io_post & ZIO_POST_REEXECUTE))
 		return (0);
 	zio_suspend(zio->io_spa, NULL, ZIO_SUSPEND_IOERR);
 	return (1);
@@ -95,7 +97,7 @@ taskq_dispatch_ent(taskq_t *tq, task_func_t func, void *arg, uint_t flags,
 	t->tqent_func = func;
 	t->tqent_arg = arg;
 	t->tqent_flags = TQENT_FLAG_PREALLOC;
-	if (!inline_take(q, t))
+	if (!inline_take(q, t, flags & TQ_FRONT))
 		queue_put_entry(q, t, flags & TQ_FRONT);
 }
 
@@ -158,9 +160,9 @@ taskq_member(taskq_t *tq, kthread_t *t)
 }
 
 int
-taskq_cancel_id(taskq_t *tq, taskqid_t id)
+taskq_cancel_id(taskq_t *tq, taskqid_t id, boolean_t wait)
 {
-	(void) tq, (void) id;
+	(void) tq, (void) id, (void) wait;
 	return (ENOENT);
 }
 

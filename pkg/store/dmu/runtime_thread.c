@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Threads of the runtime. */
 #include "runtime_impl.h"

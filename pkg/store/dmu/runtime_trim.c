@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Free space goes back to the extent's file system. ZFS's own thread for this
@@ -21,9 +21,12 @@ vdev_autotrim_restart(spa_t *spa)
 }
 
 typedef struct {
-	const vdev_t *vd;
+	vdev_t *vd;
 	metaslab_t *ms;
-	uint64_t small;		/* ranges that may still go */
+	boolean_t all;
+	uint64_t small;		/* otherwise: ranges that may still go */
+	taskq_t *puncher;
+	zfs_range_tree_t *ranges;
 } trim_t;
 
 static void
@@ -31,73 +34,67 @@ punch(void *arg, uint64_t start, uint64_t len)
 {
 	trim_t *t = arg;
 
-	if (len < TRIM_MIN)
-		return;
-	if (len < TRIM_LARGE && t->small == 0) {
-		mutex_enter(&t->ms->ms_lock);
-		range_tree_add(t->ms->ms_trim, start, len);
-		mutex_exit(&t->ms->ms_lock);
-		return;
+	if (!t->all && len < TRIM_LARGE) {
+		if (len < TRIM_MIN)
+			return;
+		if (t->small == 0) {
+			mutex_enter(&t->ms->ms_lock);
+			zfs_range_tree_add(t->ms->ms_trim, start, len);
+			mutex_exit(&t->ms->ms_lock);
+			return;
+		}
+		t->small--;
 	}
-	t->small -= len < TRIM_LARGE;
 	extent_punch(t->vd->vdev_tsd, VDEV_LABEL_START_SIZE + start, len);
+}
+
+static void
+punch_ranges(void *arg)
+{
+	trim_t *t = arg;
+
+	spa_config_enter(t->vd->vdev_spa, SCL_STATE, FTAG, RW_READER);
+	zfs_range_tree_vacate(t->ranges, vdev_writeable(t->vd) ? punch : NULL,
+	    t);
+	spa_config_exit(t->vd->vdev_spa, SCL_STATE, FTAG);
 }
 
 static int
 has_freed(metaslab_t *ms)
 {
 	mutex_enter(&ms->ms_lock);
-	int has = ms->ms_sm != NULL && !range_tree_is_empty(ms->ms_trim);
+	int has = ms->ms_sm != NULL && !zfs_range_tree_is_empty(ms->ms_trim);
 	mutex_exit(&ms->ms_lock);
 	return (has);
 }
 
 /*
  * ZFS allocates nothing in a disabled metaslab, so nothing is written to the
- * holes while they are punched. There is no need to wait for a TXG.
+ * holes while they are punched. There is no need to wait for a TXG. What can be
+ * allocated does not include what the last TXGs have freed.
+ *
+ * Loading a metaslab reads from the disk, which the puncher must not do.
  */
 static void
-trim(vdev_t *vd, metaslab_t *ms, uint64_t small)
+trim(trim_t t)
 {
-	range_tree_t *freed = range_tree_create(NULL, RANGE_SEG64, NULL, 0, 0);
+	metaslab_t *ms = t.ms;
 
+	t.ranges = ranges_create();
 	metaslab_disable(ms);
 	mutex_enter(&ms->ms_lock);
-	range_tree_swap(&ms->ms_trim, &freed);
-	mutex_exit(&ms->ms_lock);
-	spa_config_enter(vd->vdev_spa, SCL_STATE, FTAG, RW_READER);
-	range_tree_vacate(freed, vdev_writeable(vd) ? punch : NULL,
-	    &(trim_t){ vd, ms, small });
-	spa_config_exit(vd->vdev_spa, SCL_STATE, FTAG);
-	range_tree_destroy(freed);
-	metaslab_enable(ms, B_FALSE, B_FALSE);
-}
-
-static void
-punch_any(void *arg, uint64_t start, uint64_t len)
-{
-	extent_punch(arg, VDEV_LABEL_START_SIZE + start, len);
-}
-
-/* What can be allocated does not include what the last TXGs have freed. */
-static void
-trim_all(vdev_t *vd, metaslab_t *ms)
-{
-	range_tree_t *all = range_tree_create(NULL, RANGE_SEG64, NULL, 0, 0);
-
-	metaslab_disable(ms);
-	mutex_enter(&ms->ms_lock);
-	boolean_t unload = !ms->ms_loaded && !ms->ms_loading;
-	if (metaslab_load(ms) == 0) {
-		range_tree_walk(ms->ms_allocatable, range_tree_add, all);
-		range_tree_vacate(ms->ms_trim, NULL, NULL);
+	boolean_t unload = t.all && !ms->ms_loaded && !ms->ms_loading;
+	if (!t.all) {
+		zfs_range_tree_swap(&ms->ms_trim, &t.ranges);
+	} else if (metaslab_load(ms) == 0) {
+		zfs_range_tree_walk(ms->ms_allocatable, zfs_range_tree_add,
+		    t.ranges);
+		zfs_range_tree_vacate(ms->ms_trim, NULL, NULL);
 	}
 	mutex_exit(&ms->ms_lock);
-	spa_config_enter(vd->vdev_spa, SCL_STATE, FTAG, RW_READER);
-	range_tree_vacate(all, vdev_writeable(vd) ? punch_any : NULL,
-	    vd->vdev_tsd);
-	spa_config_exit(vd->vdev_spa, SCL_STATE, FTAG);
-	range_tree_destroy(all);
+	VERIFY(taskq_dispatch(t.puncher, punch_ranges, &t, TQ_SLEEP));
+	taskq_wait(t.puncher);
+	zfs_range_tree_destroy(t.ranges);
 	metaslab_enable(ms, B_FALSE, unload);
 }
 
@@ -113,7 +110,7 @@ was_used(const vdev_t *vd, metaslab_t *ms)
 
 /* Returns whether there was a metaslab to trim. */
 int
-trim_next(spa_t *spa, uint64_t *next, uint64_t small)
+trim_next(spa_t *spa, taskq_t *puncher, uint64_t *next, uint64_t small)
 {
 	vdev_t *vd = spa->spa_root_vdev->vdev_child[0];
 
@@ -121,12 +118,9 @@ trim_next(spa_t *spa, uint64_t *next, uint64_t small)
 		spa_config_enter(spa, SCL_CONFIG, FTAG, RW_READER);
 		metaslab_t *ms = vd->vdev_ms[(*next)++ % vd->vdev_ms_count];
 		spa_config_exit(spa, SCL_CONFIG, FTAG);
-		if (small == CASK_TRIM_ALL && was_used(vd, ms)) {
-			trim_all(vd, ms);
-			return (1);
-		}
-		if (has_freed(ms)) {
-			trim(vd, ms, small);
+		boolean_t all = small == CASK_TRIM_ALL && was_used(vd, ms);
+		if (all || has_freed(ms)) {
+			trim((trim_t){ vd, ms, all, small, puncher });
 			return (1);
 		}
 	}

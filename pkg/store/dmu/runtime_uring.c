@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * io_uring, by its system calls. One ring serves all extents of the process.

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * ZFS's file vdev on our own I/O engines, in place of libzpool's, which needs a
@@ -29,11 +29,12 @@ typedef struct {
 
 static int
 vdev_extent_open(vdev_t *vd, uint64_t *psize, uint64_t *max_psize,
-    uint64_t *logical_ashift, uint64_t *physical_ashift)
+    uint64_t *logical_ashift, uint64_t *physical_ashift, cred_t *cred)
 {
 	extent_t *x = vd->vdev_tsd;
 	int e = 0;
 
+	(void) cred;
 	vd->vdev_nonrot = B_TRUE;
 	vd->vdev_has_trim = B_FALSE;	/* runtime_trim.c does it */
 	vd->vdev_has_securetrim = B_FALSE;
@@ -283,12 +284,12 @@ vdev_extent_io_start(zio_t *zio)
 	vdev_t *vd = zio->io_vd;
 
 	switch (zio->io_type) {
-	case ZIO_TYPE_IOCTL:
-		if (zio->io_cmd == DKIOCFLUSHWRITECACHE && vdev_readable(vd)) {
+	case ZIO_TYPE_FLUSH:
+		if (vdev_readable(vd)) {
 			start(zio, IO_FLUSH);
 			return;
 		}
-		zio->io_error = vdev_readable(vd) ? ENOTSUP : ENXIO;
+		zio->io_error = ENXIO;
 		break;
 	case ZIO_TYPE_TRIM:
 		zio->io_error = ENOTSUP;
@@ -297,7 +298,7 @@ vdev_extent_io_start(zio_t *zio)
 		start(zio, zio->io_type == ZIO_TYPE_READ ? IO_READ : IO_WRITE);
 		return;
 	}
-	zio_execute(zio);
+	zio_interrupt(zio);
 }
 
 static void
@@ -315,7 +316,8 @@ vdev_extent_hold(vdev_t *vd)
 vdev_ops_t vdev_file_ops = {
 	.vdev_op_open = vdev_extent_open,
 	.vdev_op_close = vdev_extent_close,
-	.vdev_op_asize = vdev_default_asize,
+	.vdev_op_psize_to_asize = vdev_default_asize,
+	.vdev_op_asize_to_psize = vdev_default_psize,
 	.vdev_op_min_asize = vdev_default_min_asize,
 	.vdev_op_io_start = vdev_extent_io_start,
 	.vdev_op_io_done = vdev_extent_io_done,

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * The ring of a vhost-user disk. Go connects (vhost.go), and lends a thread that

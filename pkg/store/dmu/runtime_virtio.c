@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Requests and answers of virtio-blk and virtio-scsi. */
 #include "runtime_impl.h"

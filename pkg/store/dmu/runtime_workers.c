@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Requests to files as system calls on a few threads. That works everywhere. */
 #include "runtime_impl.h"

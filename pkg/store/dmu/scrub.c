@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* ZFS's scrub, and the blocks that it or a read has found unreadable. */
 #include "volume.h"

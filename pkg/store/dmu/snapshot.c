@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Snapshots. Those of the volume have the property cask:seq, the Seq of the

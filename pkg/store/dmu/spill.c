@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * A spill: records of the journal are written to new places in the pool. They

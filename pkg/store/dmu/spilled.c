@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Spilled records: they are on the disk, and the pool does not point to them

@@ -1,4 +1,4 @@
-//go:build !cgo || !linux
+//go:build !caskzfs
 
 package dmu
 
@@ -12,8 +12,8 @@ import (
 )
 
 // ErrUnsupported is what Create and Open return in a program that was built
-// without cgo: build it on Linux with CGO_ENABLED=1 and ZFS's libzpool.
-var ErrUnsupported = errors.New("built without the ZFS engine: build on Linux with CGO_ENABLED=1 and libzfslinux-dev")
+// without the tag caskzfs.
+var ErrUnsupported = errors.New("built without the ZFS engine: build on Linux with make build")
 
 // Store is a store.Store that does not work in this build.
 type Store struct{}

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* Transactions get a TXG, and are stable once that is on the disk. */
 #include "volume.h"
@@ -6,14 +6,14 @@
 int
 tx_assign(cask_vol *v, dmu_tx_t *tx, int may_block)
 {
-	uint64_t how = TXG_NOWAIT;
+	uint64_t how = DMU_TX_NOWAIT;
 	int e;
 
 	while ((e = dmu_tx_assign(tx, how)) == ERESTART) {
 		if (!may_block || spa_suspended(v->spa))
 			break;
 		dmu_tx_wait(tx);
-		how = TXG_NOWAIT | TXG_NOTHROTTLE;
+		how = DMU_TX_NOWAIT | DMU_TX_NOTHROTTLE;
 	}
 	if (e == 0)
 		return (0);

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The indirect blocks of the volume, as the journal's calls see them. */
 #include "volume.h"
@@ -39,7 +39,7 @@ forget_dbuf(cask_vol *v, int level, uint64_t id)
 {
 	dmu_buf_impl_t *db;
 
-	while ((db = dbuf_find(v->os, DATA_OBJ, level, id)) != NULL) {
+	while ((db = dbuf_find(v->os, DATA_OBJ, level, id, NULL)) != NULL) {
 		if (zfs_refcount_is_zero(&db->db_holds)) {
 			dbuf_destroy(db);
 			continue;

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /* The volume's dataset: open and close. */
 #include "volume.h"
@@ -47,13 +47,13 @@ recover(cask_vol *v)
 	v->zil = dmu_objset_zil(v->os);
 	v->max_record = MAX(zil_max_copied_data(v->zil) / unit, 1) * unit;
 	if (v->max_record > zil_max_copied_data(v->zil))
-		v->max_record = P2ALIGN(zil_max_copied_data(v->zil), 512ULL);
+		v->max_record = align_down(zil_max_copied_data(v->zil), 512ULL);
 	int e = replay_free(v);
 	if (e != 0)
 		return (e);
 	e = log_replay(v);
 	if (e == 0)
-		v->zil = zil_open(v->os, log_fetch);
+		v->zil = zil_open(v->os, log_fetch, NULL);
 	return (e);
 }
 

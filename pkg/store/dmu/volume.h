@@ -140,9 +140,9 @@ struct cask_vol {
 	uint64_t block_size;
 	uint64_t region;		/* see mark_t */
 	uint64_t max_record;		/* bytes of data in one log record */
-	range_tree_t *lost;		/* see lost.c; or NULL */
+	zfs_range_tree_t *lost;		/* see lost.c; or NULL */
 	int accept_loss;		/* see cask_open */
-	taskq_t *trimmer;		/* see trim_pool */
+	taskq_t *trimmer;		/* see trim_next */
 	uint64_t next_trim;		/* a metaslab */
 	uint64_t snapshots;		/* temporary ones made so far; atomic */
 	uint64_t rewound;		/* see log_rewind */
@@ -268,8 +268,10 @@ void release_partial(partial_t *held);
 int check_parents(cask_vol *v, uint64_t off, uint64_t len);
 
 /* log.c: records of the intent log */
-#define	LR_MORE	(1ULL << 63)	/* in lr_blkoff: more pieces follow */
+#define	LR_MORE	(1ULL << 63)	/* in lr_flags: more pieces follow */
 #define	LR_NONE	0		/* in zl_replaying_seq: no record */
+
+_Static_assert(LR_MORE == LR_WRITE_MORE, "a stock zvol marks its pieces alike");
 
 typedef struct {
 	lr_truncate_t lr;
@@ -401,9 +403,6 @@ int spill_abandon(cask_vol *v);
 
 /* writeback.c: see CASK_CALL_WRITE_BACK */
 int write_back_table(cask_vol *v, const uint64_t *words, const cask_call *c);
-
-/* pool.c: see CASK_CALL_TRIM */
-int trim_pool(cask_vol *v, uint64_t small);
 
 /* replay.c */
 int log_replay(cask_vol *v);

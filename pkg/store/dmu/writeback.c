@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * A write-back: the spilled records become a part of the pool, in their TXG.
@@ -72,7 +72,7 @@ date_hole(writeback_t *w, blkptr_t *bp, const blkptr_t *old, int level)
 {
 	cask_vol *v = w->vol;
 
-	if (!BP_IS_HOLE(bp) || old->blk_birth == 0 ||
+	if (!BP_IS_HOLE(bp) || BP_GET_LOGICAL_BIRTH(old) == 0 ||
 	    !spa_feature_is_active(v->spa, SPA_FEATURE_HOLE_BIRTH))
 		return;
 	BP_SET_LSIZE(bp, level == 0 ? v->block_size : CHILDREN * sizeof (*bp));
@@ -193,12 +193,25 @@ no_check(void *arg, dmu_tx_t *tx)
 	return (0);
 }
 
+/*
+ * Each task that counts blocks needs this, as dsl_dataset_sync does: the counts
+ * may have been written already in this TXG.
+ */
+static dsl_dataset_t *
+dirty_dataset(cask_vol *v, dmu_tx_t *tx)
+{
+	dsl_dataset_t *ds = dmu_objset_ds(v->os);
+
+	dmu_buf_will_dirty(ds->ds_dbuf, tx);
+	return (ds);
+}
+
 /* A record that was replaced never belonged to the dataset. */
 static void
 free_old(void *arg, dmu_tx_t *tx)
 {
 	writeback_t *w = arg;
-	dsl_dataset_t *ds = dmu_objset_ds(w->vol->os);
+	dsl_dataset_t *ds = dirty_dataset(w->vol, tx);
 
 	for (uint64_t i = 0; i < w->n; i++)
 		(void) dsl_dataset_block_kill(ds, &w->old[i], tx, B_FALSE);
@@ -246,11 +259,21 @@ count_space(writeback_t *w, dmu_tx_t *tx)
 	cask_vol *v = w->vol;
 	int64_t grown = 0;
 
+	(void) dirty_dataset(v, tx);
 	for (uint64_t i = 0; i < w->n; i++)
 		grown += born(v, &w->records[i]->bp, &w->old[i], tx);
 	for (uint64_t i = 0; i < w->n_parents; i++)
 		grown += born(v, &w->parents[i].bp, &w->parents[i].old, tx);
 	dnode_diduse_space(v->dn, grown);
+}
+
+/* The ARC's copy of a block must not change with the dbuf: dbuf_release_bp. */
+static void
+detach_from_arc(dmu_buf_impl_t *db)
+{
+	mutex_enter(&db->db_mtx);
+	arc_release(db->db_buf, db);
+	mutex_exit(&db->db_mtx);
 }
 
 /*
@@ -260,7 +283,7 @@ count_space(writeback_t *w, dmu_tx_t *tx)
 static void
 raise_last(dnode_t *dn, uint64_t blkid)
 {
-	arc_release(dn->dn_dbuf->db_buf, dn->dn_dbuf);
+	detach_from_arc(dn->dn_dbuf);
 	mutex_enter(&dn->dn_mtx);
 	dn->dn_phys->dn_maxblkid = MAX(dn->dn_phys->dn_maxblkid, blkid);
 	mutex_exit(&dn->dn_mtx);
@@ -278,7 +301,6 @@ link_parent(writeback_t *w, const parent_t *p)
 	forget_dbuf(w->vol, 1, p->id);
 }
 
-/* arc_release: the ARC's copy of a block must not change with the dbuf. */
 static void
 link_parents(void *arg, dmu_tx_t *tx)
 {
@@ -293,9 +315,8 @@ link_parents(void *arg, dmu_tx_t *tx)
 	zfs_locked_range_t *lr = zfs_rangelock_enter(&v->ranges, 0, UINT64_MAX,
 	    RL_WRITER);
 	for (uint64_t i = 0; i < w->n_parents; i++) {
-		dmu_buf_impl_t *db = w->parents[i].above;
 		if (is_first(w, i))
-			arc_release(db->db_buf, db);
+			detach_from_arc(w->parents[i].above);
 		link_parent(w, &w->parents[i]);
 	}
 	spilled_forget(&v->spilled);

@@ -1,4 +1,4 @@
-//go:build cgo && linux
+//go:build caskzfs
 
 /*
  * Blocks of the volume, written without dbufs, the ARC and zios. Those would
@@ -41,7 +41,7 @@ place(writer_t *w, char *data, uint64_t size, enum zio_compress compress,
 
 	metaslab_trace_init(&trace);
 	int e = metaslab_alloc(spa, spa_normal_class(spa), size, bp, 1, w->txg,
-	    NULL, 0, &trace, NULL, 0);
+	    NULL, 0, &trace, 0, NULL);
 	metaslab_trace_fini(&trace);
 	if (e != 0)
 		return (e);
@@ -57,6 +57,24 @@ place(writer_t *w, char *data, uint64_t size, enum zio_compress compress,
 	return (0);
 }
 
+/* Returns 0 for zeroes, and the block's size if too little is saved. */
+static uint64_t
+compress_block(const writer_t *w, abd_t *data, char *to)
+{
+	const spa_t *spa = w->vol->spa;
+	enum zio_compress how = w->how.zp_compress;
+	abd_t space, *packed = &space;
+
+	if (all_zero(abd_to_buf(data), w->size))
+		return (0);
+	(void) abd_get_from_buf_struct(packed, to, w->size);
+	uint64_t size = zio_compress_data(how, data, &packed, w->size,
+	    zio_get_compression_max_size(how, spa->spa_gcd_alloc,
+	    spa->spa_min_alloc, w->size), w->how.zp_complevel);
+	abd_free(packed);
+	return (size);
+}
+
 /* Returns 0 unless the block is a hole or one plain block. */
 static int
 stage_block(writer_t *w, abd_t *data, blkptr_t *bp)
@@ -67,12 +85,11 @@ stage_block(writer_t *w, abd_t *data, blkptr_t *bp)
 	char *to = w->stage + w->staged;
 
 	if (how->zp_checksum != ZIO_CHECKSUM_FLETCHER_4 ||
-	    how->zp_copies != 1 || how->zp_encrypt)
+	    how->zp_copies != 1 || how->zp_encrypt ||
+	    how->zp_compress == ZIO_COMPRESS_EMPTY)
 		return (0);	/* set with stock ZFS */
-	if (how->zp_compress != ZIO_COMPRESS_OFF) {
-		size = zio_compress_data(how->zp_compress, data, to, whole,
-		    how->zp_complevel);
-	}
+	if (how->zp_compress != ZIO_COMPRESS_OFF)
+		size = compress_block(w, data, to);
 	if (size == 0)
 		return (1);	/* a hole */
 	if (size <= BPE_PAYLOAD_SIZE && how->zp_level == 0)
@@ -109,7 +126,7 @@ writer_add(writer_t *w, uint64_t id, void *data, blkptr_t *bp)
 		SET_BOOKMARK(&zb, dmu_objset_id(v->os), DATA_OBJ,
 		    w->how.zp_level, id);
 		VERIFY0(zio_wait(zio_write(NULL, v->spa, w->txg, bp, abd,
-		    w->size, w->size, &w->how, NULL, NULL, NULL, NULL, NULL,
+		    w->size, w->size, &w->how, NULL, NULL, NULL, NULL,
 		    ZIO_PRIORITY_ASYNC_WRITE, ZIO_FLAG_MUSTSUCCEED, &zb)));
 	}
 	abd_free(abd);

@@ -2,17 +2,7 @@
 #ifndef CASK_DMU_ZFS_H
 #define	CASK_DMU_ZFS_H
 
-/*
- * ZFS's structures depend on these. The distribution's libzpool has debug
- * checks; that of hack/zfs.sh has none, and has the symbol cask_zfs_release.
- */
-#ifdef CASK_ZFS_RELEASE
-#define	NDEBUG
-#else
-#define	DEBUG
-#undef NDEBUG
-#define	ZFS_DEBUG
-#endif
+#include "zfs_config.h"
 
 #include <sys/zfs_context.h>
 #include <sys/spa.h>
@@ -32,5 +22,18 @@
 #include <sys/txg.h>
 #include <sys/arc.h>
 #include <sys/range_tree.h>
+
+static inline zfs_range_tree_t *
+ranges_create(void)
+{
+	return (zfs_range_tree_create(NULL, ZFS_RANGE_SEG64, NULL, 0, 0));
+}
+
+/* unit is a power of two. */
+static inline uint64_t
+align_down(uint64_t n, uint64_t unit)
+{
+	return (n & -unit);
+}
 
 #endif

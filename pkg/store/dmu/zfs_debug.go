@@ -1,8 +1,9 @@
-//go:build cgo && linux && !caskzfs
+//go:build caskzfs && zfsassertions
 
 package dmu
 
-// The distribution's ZFS, with assertions.
+// ZFS as hack/zfs.sh --assertions compiles it.
 
-// #cgo LDFLAGS: -lzpool -lzfs_core -lnvpair -llz4 -ltirpc -lz -ldl -lrt -lm -lpthread
+// #cgo CFLAGS: -DCASK_ZFS_ASSERTIONS
+// #cgo LDFLAGS: -lcask-zpool-assertions -llz4 -ltirpc -lz -ldl -lrt -lm -lpthread
 import "C"

@@ -1,4 +1,4 @@
-//go:build cgo && linux && !caskzfs
+//go:build caskzfs && zfsassertions
 
 package dmu_test
 

@@ -1,4 +1,4 @@
-//go:build conformance && cgo && linux
+//go:build conformance && caskzfs
 
 package zfs
 

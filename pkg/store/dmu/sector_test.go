@@ -137,6 +137,32 @@ func TestUnmapOverBadSector(t *testing.T) {
 	}
 }
 
+// TestDiskErrorIsNoDamage: a read fails for a reason that is not the sector's, such as a lost
+// link. The replay of a change to that block gives up nothing, even if it may.
+func TestDiskErrorIsNoDamage(t *testing.T) {
+	if runInChild(t) {
+		return
+	}
+	for name, noJournal := range logs {
+		t.Run(name, func(t *testing.T) {
+			c := crash(t, noJournal)
+			t.Run("while the disk fails", func(t *testing.T) {
+				badSector(t, c.o.Path, c.rots, syscall.ENOLINK)
+				o := c.o
+				o.AcceptLoss = true
+				s, err := dmu.Open(o)
+				if err == nil {
+					t.Errorf("opened with mark %d of %d", s.Info().Mark, c.mark)
+					must(t, s.Close())
+				} else if !errors.Is(err, store.ErrIO) || errors.Is(err, store.ErrCorrupt) {
+					t.Errorf("%v, want store.ErrIO only", err)
+				}
+			})
+			c.whole(t)
+		})
+	}
+}
+
 // TestUnreadableLabel: the other three labels are enough.
 func TestUnreadableLabel(t *testing.T) {
 	o := made(t, 64*mib)

@@ -17,6 +17,9 @@ tx_assign(cask_vol *v, dmu_tx_t *tx, int may_block)
 	}
 	if (e == 0)
 		return (0);
+	/* ZFS says EIO for each failed read, which here means a bad sector */
+	if (tx->tx_err != 0)
+		e = tx->tx_err;
 	dmu_tx_abort(tx);
 	if (spa_suspended(v->spa))
 		return (CASK_SUSPENDED);

@@ -40,6 +40,8 @@ alloc_in_run(metaslab_t *ms, uint64_t size, uint64_t most, uint64_t *taken)
 	return (off);
 }
 
+extern int zfs_metaslab_sm_blksz_with_log;
+
 /* The log's own metaslab has another class: see log_rewind. */
 void
 spa_activate_os(spa_t *spa)
@@ -47,11 +49,13 @@ spa_activate_os(spa_t *spa)
 	static const metaslab_ops_t in_runs = { "runs", alloc_in_run };
 
 	spa_normal_class(spa)->mc_ops = &in_runs;
+	/* the linker does not see the call in space_map_truncate */
+	zfs_metaslab_sm_blksz_with_log = SPACE_MAP_BLOCK;
 }
 
 uint64_t __real_space_map_alloc(objset_t *os, int block_size, dmu_tx_t *tx);
 
-/* ZFS has no tunable for this, so the linker sends its calls here. */
+/* The log's space maps have a constant size, so the linker sends ZFS here. */
 uint64_t
 __wrap_space_map_alloc(objset_t *os, int block_size, dmu_tx_t *tx)
 {

@@ -25,6 +25,18 @@ func TestFeaturesStay(t *testing.T) {
 	}
 }
 
+// TestNoTimesOfTXGs: an export that writes them aborts the process if the pool is suspended.
+func TestNoTimesOfTXGs(t *testing.T) {
+	if runInChild(t) {
+		return
+	}
+	o := made(t, mib)
+	must(t, open(t, o).Close())
+	if found := regexp.MustCompile(`\S*txg_log_time\S*`).FindAll(zdb(t, o, "-dddd", o.Pool, "1"), -1); found != nil {
+		t.Errorf("the pool has %s", found)
+	}
+}
+
 // TestLogRecordsStay: older replicas take all bits but the highest for the Seq, also in a record that ZFS has split.
 func TestLogRecordsStay(t *testing.T) {
 	if runInChild(t) {

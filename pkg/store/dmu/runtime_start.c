@@ -80,6 +80,12 @@ tune_io(void)
 	set_tunable("zfs_commit_timeout_pct", 1);
 	/* the log has its own metaslab from 17 metaslabs on, not 65 */
 	set_tunable("zfs_embedded_slog_min_ms", 16);
+	/*
+	 * Never note the times of TXGs. An export would write them, and abort
+	 * the process if the pool is suspended (spa_unload_sync_time_logger).
+	 */
+	set_tunable("spa_note_txg_time", UINT_MAX);
+	set_tunable("spa_flush_txg_time", UINT_MAX);
 }
 
 static void

@@ -37,7 +37,7 @@ jobs:
           ~/.cache/go-build
           ~/.cache/golangci-lint
           /go/pkg/mod
-        key: cask-${{ hashFiles('**/go.sum', 'hack/zfs.sh', 'hack/pins.txt', 'hack/lab/build.sh') }}
+        key: cask-${{ hashFiles('**/go.sum', 'hack/zfs.sh', 'pkg/store/dmu/zfs_config.h', 'hack/pins.txt', 'hack/lab/build.sh') }}
     - run: xargs make <<<"$ARGUMENTS"
       shell: bash
     - if: failure()

@@ -43,6 +43,16 @@ is_damage(int e)
 	return (e == ECKSUM || e == EIO);
 }
 
+/*
+ * ZFS also says EIO for some reads that fail because of the whole disk. What
+ * they were to read may be there again later.
+ */
+static int
+may_give_up(cask_vol *v, int e)
+{
+	return (v->accept_loss && is_damage(e) && cask_io_error(v->path) == 0);
+}
+
 static int
 try_op(cask_vol *v, op_t *op)
 {
@@ -110,10 +120,12 @@ replay_around_damage(cask_vol *v, const op_t *op)
 		op_t piece = next_piece(v, op, off, &bad);
 		uint64_t from = align_down(off, span);
 		off += piece.len;
-		if (bad)
+		if (!bad)
+			e = replay_piece(v, &piece);
+		else if (may_give_up(v, EIO))
 			lost_add(v, from, MIN(P2ROUNDUP(off, span), v->size) - from);
 		else
-			e = replay_piece(v, &piece);
+			e = EIO;
 	}
 	v->zil->zl_replaying_seq = record;
 	if (e == 0)
@@ -136,7 +148,7 @@ replay_free(cask_vol *v)
 	    .len = mark_of(v)->free_len };
 	int e = finish_free(v);
 
-	if (!v->accept_loss || !is_damage(e))
+	if (!may_give_up(v, e))
 		return (e);
 	v->zil->zl_replay = B_TRUE;	/* nothing is logged */
 	e = replay_around_damage(v, &op);
@@ -271,7 +283,7 @@ log_replay(cask_vol *v)
 		e = 0;	/* the last one; the block after it may be torn */
 	else if (e == 0)
 		e = ECKSUM;
-	if (v->accept_loss && is_damage(e))
+	if (may_give_up(v, e))
 		e = 0;	/* the content stays at the record before */
 	if (e == 0)
 		e = lost_note(v);

@@ -143,23 +143,30 @@ func TestDiskErrorIsNoDamage(t *testing.T) {
 	if runInChild(t) {
 		return
 	}
-	for name, noJournal := range logs {
-		t.Run(name, func(t *testing.T) {
-			c := crash(t, noJournal)
-			t.Run("while the disk fails", func(t *testing.T) {
-				badSector(t, c.o.Path, c.rots, syscall.ENOLINK)
-				o := c.o
-				o.AcceptLoss = true
-				s, err := dmu.Open(o)
-				if err == nil {
-					t.Errorf("opened with mark %d of %d", s.Info().Mark, c.mark)
-					must(t, s.Close())
-				} else if !errors.Is(err, store.ErrIO) || errors.Is(err, store.ErrCorrupt) {
-					t.Errorf("%v, want store.ErrIO only", err)
-				}
-			})
-			c.whole(t)
+	record := func(c crashed) int64 { return findInExtent(t, c.o.Path, c.rots)[0] }
+	for _, tc := range []struct {
+		name      string
+		noJournal bool
+		find      func(crashed) int64
+	}{
+		{"journal", false, record},
+		{"intent log", true, record},
+		{"indirect block", true, func(c crashed) int64 { return firstParentAt(t, c.o) }},
+	} {
+		c := crash(t, tc.noJournal)
+		t.Run(tc.name, func(t *testing.T) {
+			badSectorAt(t, c.o.Path, tc.find(c), syscall.ENOLINK)
+			o := c.o
+			o.AcceptLoss = true
+			s, err := dmu.Open(o)
+			if err == nil {
+				t.Errorf("opened with mark %d of %d", s.Info().Mark, c.mark)
+				must(t, s.Close())
+			} else if !errors.Is(err, store.ErrIO) || errors.Is(err, store.ErrCorrupt) {
+				t.Errorf("%v, want store.ErrIO only", err)
+			}
 		})
+		c.whole(t)
 	}
 }
 

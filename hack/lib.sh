@@ -167,10 +167,13 @@ link_zfs() {
   export LIBRARY_PATH GOFLAGS="${GOFLAGS:+$GOFLAGS }-tags=$1"
 }
 
-# with_pinned_tools puts Debian 12's zdb and libiscsi first in PATH: the tests know their options and results.
+# with_pinned_tools puts Debian 12's zdb, libiscsi and cryptsetup first in PATH: the tests know their options and results.
 with_pinned_tools() {
-  local zdb libiscsi
-  zdb=$("$ROOT/hack/pinned-programs.sh" zdb) && libiscsi=$("$ROOT/hack/pinned-programs.sh" libiscsi) && PATH=$zdb:$libiscsi:$PATH
+  local set programs
+  for set in zdb libiscsi cryptsetup; do
+    programs=$("$ROOT/hack/pinned-programs.sh" $set) || return
+    PATH=$programs:$PATH
+  done
 }
 
 # like_programs makes go compile with the flags of hack/build.sh, so that linters and tests

@@ -6,11 +6,13 @@ set -euo pipefail
 shopt -s inherit_errexit
 . "$(dirname "$0")/lib.sh"
 
-SETS='sysroot libc6 libc6-dev linux-libc-dev libjemalloc-dev liblz4-dev libtirpc-dev zlib1g-dev
+SETS='sysroot libc6 libc6-dev linux-libc-dev libjemalloc-dev liblz4-dev libssl-dev libtirpc-dev zlib1g-dev
 shellcheck shellcheck libc6 libffi8 libgmp10
 libiscsi libiscsi-bin libiscsi7 libc6 libcunit1 libibverbs1 librdmacm1 libnl-3-200 libnl-route-3-200
 zdb zfsutils-linux libzfslinux-dev libzpool5linux libzfs4linux libnvpair3linux libc6 zlib1g libuuid1 libblkid1 libudev1
 zdb libtirpc3 libgssapi-krb5-2 libkrb5-3 libk5crypto3 libcom-err2 libkrb5support0 libkeyutils1
+cryptsetup cryptsetup-bin libcryptsetup12 libc6 libargon2-1 libblkid1 libdevmapper1.02.1 libgcc-s1 libjson-c5 libpcre2-8-0
+cryptsetup libpopt0 libselinux1 libssl3 libudev1 libuuid1
 prometheus prometheus'
 
 # list_pins ARCH

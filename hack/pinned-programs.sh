@@ -8,7 +8,9 @@ set -euo pipefail
 write_commands() {
   local program programs=("$PACKAGES"/usr/bin/*) triple=$HOSTTYPE-linux-gnu
   mkdir "$1"
-  [ "$SET" != zdb ] || programs=("$PACKAGES/sbin/zdb") # the other ZFS tools must match the kernel
+  case $SET in
+  zdb | cryptsetup) programs=("$PACKAGES/sbin/$SET") ;; # the other ZFS tools must match the kernel
+  esac
   for program in "${programs[@]}"; do
     printf '#!/bin/bash\nexec %q --library-path %q %q "$@"\n' "$PACKAGES/lib/$triple"/ld-linux-*.so.? \
       "$PACKAGES/lib/$triple:$PACKAGES/usr/lib/$triple" "$program" >"$1/${program##*/}"

@@ -71,6 +71,7 @@ missing_downloads() {
   missing_set prometheus "Prometheus, for tests"
   missing_set zdb "the zdb of ZFS 2.1, for tests"
   missing_set libiscsi "the iSCSI test suite, in the version whose results are known"
+  missing_set cryptsetup "cryptsetup, which opens encrypted extents in tests"
   while read -r name what; do
     [ -d "$CACHE/$name" ] || printf '%-18s %s\n' "$name" "$what"
   done <<<"$LATER"
@@ -194,7 +195,7 @@ install_all() {
   "$ROOT/hack/zfs.sh" >/dev/null
   if [ "$SCOPE" != local ]; then
     link_prometheus
-    for name in libiscsi zdb; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
+    for name in cryptsetup libiscsi zdb; do "$ROOT/hack/pinned.sh" $name >/dev/null; done
     "$ROOT/hack/share-root.sh" nfs >/dev/null # tests unpack the larger ones when they need them
   fi
   step "set up, with $(go env GOVERSION)"

@@ -27,6 +27,7 @@ var (
 // libraries are by the name that the linker knows them by.
 var libraries = map[string]library{
 	"cask-zpool": zfs,
+	"crypto":     {"libssl-dev", "Apache-2.0"},
 	"jemalloc":   {"libjemalloc-dev", "BSD-2-Clause"},
 	"lz4":        {"liblz4-dev", "BSD-2-Clause"},
 	"tirpc":      {"libtirpc-dev", "BSD-3-Clause"},

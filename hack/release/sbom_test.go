@@ -25,6 +25,10 @@ Package: liblz4-dev
 Version: 1.9.4-1
 Architecture: amd64
 
+Package: libssl-dev
+Version: 3.0.20-1~deb12u2
+Architecture: amd64
+
 Package: libtirpc-dev
 Version: 1.3.3+ds-1
 Architecture: amd64
@@ -72,7 +76,7 @@ func TestContents(t *testing.T) {
 		for _, p := range doc.Packages {
 			versions[p.PackageName] = p.PackageVersion
 		}
-		for _, name := range []string{"github.com/spdx/tools-golang", "libjemalloc-dev", "liblz4-dev", "libtirpc-dev", "zfs-linux", "zlib1g-dev"} {
+		for _, name := range []string{"github.com/spdx/tools-golang", "libjemalloc-dev", "liblz4-dev", "libssl-dev", "libtirpc-dev", "zfs-linux", "zlib1g-dev"} {
 			if versions[name] == "" {
 				t.Errorf("%s is missing: %v", name, versions)
 			}

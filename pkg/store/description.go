@@ -18,5 +18,6 @@ type View struct {
 	Meta        []byte // nil: none was set
 	Description []byte // nil: none was set, or it cannot be read
 	Snapshots   []SnapshotInfo
+	KeyID       string // as in a Report
 	ReadAt      func(p []byte, off uint64) error
 }

@@ -282,7 +282,18 @@ var (
 	ErrIO        = errors.New("input/output error")
 	ErrClosed    = errors.New("store is closed")
 	ErrNotKept   = errors.New("no earlier state is kept")
+	ErrKey       = errors.New("the key of the extent is missing")
 )
+
+// KeyError says which key an encrypted extent needs. The error is of class ErrKey.
+type KeyError struct{ ID string }
+
+func (e KeyError) Error() string {
+	return "it is encrypted with key " + e.ID + ", which was not given; nothing was changed"
+}
+
+// Unwrap gives the error its class, ErrKey.
+func (KeyError) Unwrap() error { return ErrKey }
 
 // CorruptError is what Apply returns when it meets a damaged block. The store remains usable.
 // The error is of class ErrCorrupt.

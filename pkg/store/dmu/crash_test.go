@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey/diskkeytest"
 	"github.com/cask-storage/cask/internal/sys/seedtest"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
@@ -38,12 +39,25 @@ type load struct {
 	special int // one of so many operations is about a snapshot, and one is a resize
 	flushes int // of 150 batches
 	table   int // bytes; 0: the default
+	// encrypted and deduplicated describe the extent.
+	encrypted, deduplicated bool
 }
 
 var loads = map[string]load{
-	"mixed":   {160 << 20, 1, 150, 15, 0},         // some unmaps take more than one transaction
-	"commits": {24 << 20, 100, 600, 90, 0},        // nearly all is in the journal
-	"spills":  {24 << 20, 100, 600, 6, 640 << 10}, // most tables are full before a flush comes
+	"mixed":        {size: 160 << 20, unmaps: 1, special: 150, flushes: 15},                   // some unmaps take more than one transaction
+	"commits":      {size: 24 << 20, unmaps: 100, special: 600, flushes: 90},                  // nearly all is in the journal
+	"spills":       {size: 24 << 20, unmaps: 100, special: 600, flushes: 6, table: 640 << 10}, // most tables are full before a flush comes
+	"encrypted":    {size: 24 << 20, unmaps: 20, special: 300, flushes: 30, table: 640 << 10, encrypted: true},
+	"deduplicated": {size: 24 << 20, unmaps: 20, special: 150, flushes: 30, deduplicated: true},
+}
+
+func (l load) configure(o *dmu.Options) {
+	if l.encrypted {
+		o.Keys = diskkeytest.Ring("a")
+	}
+	if l.deduplicated {
+		deduplicate(o)
+	}
 }
 
 // generator returns the operations after from.
@@ -53,9 +67,25 @@ func (l load) generator(seed int64, from store.Info, live []history.Seq) func() 
 	return func() store.Op {
 		for {
 			if o := g.Op(); o.Kind != store.Unmap || g.Rng.Intn(l.unmaps) == 0 {
+				if l.deduplicated && o.Seq%4 != 0 {
+					repeatRecord(o)
+				}
 				return o
 			}
 		}
+	}
+}
+
+// repeated is the content of many records of a deduplicated load.
+var repeated = sync.OnceValue(func() []byte {
+	b := make([]byte, dedupRecord)
+	rand.New(rand.NewSource(1)).Read(b)
+	return b
+})
+
+func repeatRecord(o store.Op) {
+	for done := 0; done < len(o.Data); {
+		done += copy(o.Data[done:], repeated()[(o.Extent.Off+uint64(done))%dedupRecord:])
 	}
 }
 
@@ -76,7 +106,9 @@ func victim(arg string) {
 		dmu.SetTableSize(l.table)
 	}
 	engines := []dmu.IO{dmu.IOAuto, dmu.IOAIO, dmu.IOThreads}
-	s, err := dmu.Open(dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%3]})
+	o := dmu.Options{Path: path, Pool: pool, HostID: uint32(n) | 1, IO: engines[uint64(n)%3]}
+	l.configure(&o)
+	s, err := dmu.Open(o)
 	if err != nil {
 		victimFails(err)
 	}
@@ -299,6 +331,7 @@ func newCrasher(t *testing.T, load string) *crasher {
 	seed := seedtest.MixWithName(t)
 	c := &crasher{t: t, load: load, life: 500, o: extent(t, size), rng: rand.New(rand.NewSource(seed)),
 		content: make([]byte, size), old: make([]byte, size), sums: map[history.Seq][sha256.Size]byte{}}
+	loads[load].configure(&c.o)
 	if c.rng.Intn(2) == 0 { // large enough for the log to have a metaslab of its own
 		if err := os.Truncate(c.o.Path, 1344*mib); err != nil {
 			t.Fatal(err)

@@ -30,6 +30,9 @@
 //
 // While the ring has writes that the pool lacks, the pool's feature storage.cask:journal is active.
 //
+// An encrypted extent is that pool in aes-xts-plain64, with sectors of 4096 bytes from offset 0. Two
+// detached LUKS2 headers are at 1 MiB and 3 MiB of the extent, in ZFS's unused boot area.
+//
 // A snapshot of <pool>/vol belongs to the volume if it has these user properties:
 //
 //	cask:seq   the Seq of the operation that took it

@@ -134,6 +134,9 @@ func SetTableSize(bytes int) (before int) {
 	return before
 }
 
+// SetTableShare is for stores that are opened later.
+func SetTableShare(share uint64) { tableShare = share }
+
 // Spilled is how many bytes of records wait for a write-back on the disk.
 func (s *Store) Spilled() int { return int(s.readInfo()[4]) * int(s.info.BlockSize) }
 

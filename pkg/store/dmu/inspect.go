@@ -25,7 +25,7 @@ func Inspect(o Options, look func(store.View) error) (err error) {
 		return err
 	}
 	o.readOnly = true
-	lock, err := lockExtent(o)
+	lock, err := unlockExtent(o)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func Inspect(o Options, look func(store.View) error) (err error) {
 		return newOpenError("read the pool on", o.Path, c, e)
 	}
 	view, err := readView(vol, o.Path)
-	if err == nil {
+	if view.KeyID = lock.keyID(); err == nil {
 		err = look(view)
 	}
 	return errors.Join(err, newExtentError("close", o.Path, C.cask_view_close(vol)))

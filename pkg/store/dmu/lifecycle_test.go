@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey/diskkeytest"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
@@ -299,6 +300,11 @@ func zdbPath(t *testing.T) string {
 // zdb runs stock ZFS's zdb on a closed extent.
 func zdb(t *testing.T, o dmu.Options, args ...string) []byte {
 	t.Helper()
+	if len(o.Keys) > 0 {
+		plain := filepath.Join(t.TempDir(), "decrypted")
+		diskkeytest.Decrypt(t, o.Path, plain, o.Keys[0])
+		o.Path = plain
+	}
 	// By default it waits up to 6 s at its end, until what it has read ahead may leave its cache.
 	how := []string{"-o", "zfs_arc_min_prescient_prefetch_ms=1", "-o", "zfs_arc_min_prefetch_ms=1", "-e", "-p", filepath.Dir(o.Path)}
 	out, err := exec.Command(zdbPath(t), append(how, args...)...).CombinedOutput()

@@ -46,7 +46,7 @@ func Create(o Options) (*Store, error) {
 	if err := o.checkCreate(); err != nil {
 		return nil, err
 	}
-	lock, err := lockExtent(o)
+	lock, err := unlockExtent(o)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func Create(o Options) (*Store, error) {
 
 // startStore creates or opens the volume on a locked extent. If ZFS suspends the pool meanwhile,
 // it uses the extent and the C strings until the process ends, so they are not released.
-func startStore(o Options, lock medium, how func(Options, cStrings, medium) (*Store, error)) (*Store, error) {
+func startStore(o Options, lock *lockedExtent, how func(Options, cStrings, *lockedExtent) (*Store, error)) (*Store, error) {
 	if err := watchCalls(); err != nil {
 		return nil, errors.Join(fmt.Errorf("extent %s: %w", o.Path, err), lock.Close())
 	}
@@ -105,14 +105,14 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockExtent(o)
+	lock, err := unlockExtent(o)
 	if err != nil {
 		return nil, err
 	}
 	return startStore(o, lock, importPool)
 }
 
-func createPool(o Options, c cStrings, lock medium) (*Store, error) {
+func createPool(o Options, c cStrings, lock *lockedExtent) (*Store, error) {
 	size, err := lock.size()
 	if err != nil {
 		return nil, err
@@ -126,11 +126,15 @@ func createPool(o Options, c cStrings, lock medium) (*Store, error) {
 	if err := wipeLabels(o, c, size); err != nil {
 		return nil, err
 	}
+	if err := lock.newDataKey(o); err != nil {
+		return nil, err
+	}
 	if e := initZFS(o); e != 0 {
 		return nil, newExtentError("start ZFS for", o.Path, e)
 	}
 	e := callUnlessSuspended(func() C.int {
-		return C.cask_create(c.pool, c.path, c.comment, C.uint64_t(o.Size), C.uint64_t(o.BlockSize), C.int(slices.Index(compressions, o.Compression)))
+		return C.cask_create(c.pool, c.path, c.comment, C.cask_shape{size: C.uint64_t(o.Size), block_size: C.uint64_t(o.BlockSize),
+			compress: C.int(slices.Index(compressions, o.Compression)), deduplicate: C._Bool(o.Deduplicate)})
 	})
 	if e != 0 {
 		return nil, newExtentError("create a pool on", o.Path, e)
@@ -151,15 +155,16 @@ func wipeLabels(o Options, c cStrings, size uint64) error {
 		return fmt.Errorf("extent %s holds pool %q (%q) already, open or delete it: %w", o.Path, l.pool, l.comment, store.ErrInUse)
 	}
 	const ends = 1 << 20
+	zeroes := make([]byte, ends)
 	for _, off := range []uint64{0, size - ends} {
-		if e := C.cask_zero(c.path, C.uint64_t(off), ends); e != 0 {
+		if e := C.cask_raw_write(c.path, unsafe.Pointer(&zeroes[0]), ends, C.uint64_t(off)); e != 0 {
 			return newExtentError("wipe", o.Path, e)
 		}
 	}
 	return nil
 }
 
-func importPool(o Options, c cStrings, lock medium) (*Store, error) {
+func importPool(o Options, c cStrings, lock *lockedExtent) (*Store, error) {
 	l, err := readLabel(o.Path)
 	if err != nil {
 		return nil, err
@@ -197,7 +202,7 @@ var errMetadata = fmt.Errorf("what an open needs (metadata, the log) cannot be r
 // adviceAcceptLoss is the next step when damage stops a replay.
 const adviceAcceptLoss = "rebuild the replica, or keep what can be read with cask-replica --replay FILE --accept-loss"
 
-func checkLabel(o Options, l label, lock medium) error {
+func checkLabel(o Options, l label, lock *lockedExtent) error {
 	if !l.finished() {
 		return fmt.Errorf("extent %s holds pool %q without a finished volume: %w", o.Path, l.pool, store.ErrNotFound)
 	}
@@ -231,11 +236,12 @@ func readLabel(path string) (label, error) {
 }
 
 // openVolume opens the dataset of an imported pool.
-func openVolume(o Options, c cStrings, lock medium) (*Store, error) {
+func openVolume(o Options, c cStrings, lock *lockedExtent) (*Store, error) {
 	var vol *C.cask_vol
 	e := callUnlessSuspended(func() C.int {
 		var v *C.cask_vol
-		e := C.cask_open(c.pool, c.path, C.cask_cache{parents: C.uint64_t(o.cachedParents()), records: o.arcBytes() > minCache}, C._Bool(o.AcceptLoss), &v)
+		cache := C.cask_cache{parents: C.uint64_t(o.cachedParents()), records: o.arcBytes() > minCache, table: C.uint64_t(o.tableBytes())}
+		e := C.cask_open(c.pool, c.path, cache, C._Bool(o.AcceptLoss), &v)
 		if e != 0 {
 			C.cask_export(c.pool)
 		}

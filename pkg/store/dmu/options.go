@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/vhostuser"
 )
@@ -23,6 +24,7 @@ const (
 	defaultHostID    = 0xca5c           // any but 0, which is none
 	minBlockSize     = 4 << 10          // a sector of the pool
 	maxBlockSize     = 128 << 10        // larger ones need a feature of the pool
+	minDedupBlock    = 64 << 10         // the table has an entry for each
 	minParents       = 10 << 20         // the indirect blocks of 1.25 GiB
 	minCache         = 16 << 20         // of ZFS: for reading ahead, and the upper indirect blocks
 )
@@ -37,6 +39,9 @@ type Options struct {
 	Memory      uint64 // bytes that the process may use; DefaultMemory when 0
 	IO          IO     // engine; that of the first store counts
 	HostID      uint32 // ZFS's host ID of the process; that of the first store counts
+	// Deduplicate makes Create deduplicate the volume, which then has no journal. For Open it only
+	// gives the journal's memory to ZFS.
+	Deduplicate bool
 	// Idle is how long a store is not used before it releases its cache; DefaultIdle
 	// when 0.
 	Idle time.Duration
@@ -50,6 +55,8 @@ type Options struct {
 	// VhostUser, if it is set, is the back end that serves the extent. Path then is a file or
 	// directory that all users of this extent lock.
 	VhostUser vhostuser.Source
+	// Keys open an encrypted extent. Create encrypts with the first one, if there is one.
+	Keys diskkey.Ring
 
 	readOnly bool // set by Inspect
 }
@@ -116,6 +123,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Memory == 0 {
 		o.Memory = DefaultMemory
 	}
+	o.NoJournal = o.NoJournal || o.Deduplicate
 	if o.Idle == 0 {
 		o.Idle = DefaultIdle
 	}
@@ -135,6 +143,9 @@ func (o Options) checkCreate() error {
 	if bs < minBlockSize || bs > maxBlockSize || bs&(bs-1) != 0 {
 		return fmt.Errorf("extent %s: block size %d is not a power of two from %d to %d: %w",
 			o.Path, bs, minBlockSize, maxBlockSize, block.ErrRange)
+	}
+	if o.Deduplicate && bs < minDedupBlock {
+		return fmt.Errorf("extent %s: deduplication needs a block size of at least %d: %w", o.Path, minDedupBlock, block.ErrRange)
 	}
 	if o.Size == 0 || o.Size%bs != 0 {
 		return fmt.Errorf("extent %s: size %d is not a multiple of the block size %d: %w",
@@ -156,6 +167,13 @@ func (o Options) arcBytes() uint64 {
 	}
 	return minCache + o.moreCache()/2
 }
+
+// tableBytes limits the deduplication table on the disk. It has several copies there, so one of
+// them fits into ZFS's cache with some data.
+func (o Options) tableBytes() uint64 { return o.Memory / tableShare }
+
+// tableShare is changed only by tests.
+var tableShare uint64 = 3
 
 func (o Options) dirtyBytes() uint64 { return o.Memory / 8 }
 

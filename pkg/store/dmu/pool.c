@@ -6,11 +6,6 @@
 #include <sys/stat.h>
 #include <sys/vdev_impl.h>
 
-typedef struct {
-	uint64_t size;
-	uint64_t block_size;
-} geometry_t;
-
 static nvlist_t *
 root_of(nvlist_t *leaf, uint64_t guid)
 {
@@ -86,7 +81,7 @@ create_pool(const char *pool, const char *path)
 static void
 create_objects(objset_t *os, void *arg, cred_t *cr, dmu_tx_t *tx)
 {
-	geometry_t *g = arg;
+	cask_shape *g = arg;
 	mark_t m = { 0 };
 
 	(void) cr;
@@ -114,7 +109,7 @@ set_int(const char *dataset, const char *prop, uint64_t value)
 }
 
 static int
-create_datasets(const char *pool, geometry_t *g, int compress)
+create_datasets(const char *pool, cask_shape *g)
 {
 	static const uint64_t how[] = { ZIO_COMPRESS_OFF, ZIO_COMPRESS_LZ4,
 		ZIO_COMPRESS_ZSTD };
@@ -128,7 +123,11 @@ create_datasets(const char *pool, geometry_t *g, int compress)
 	    "none")) != 0 ||
 	    (e = set_int(pool, "redundant_metadata",
 	    ZFS_REDUNDANT_METADATA_MOST)) != 0 ||
-	    (e = set_int(pool, "compression", how[compress])) != 0)
+	    (e = set_int(pool, "compression", how[g->compress])) != 0)
+		return (e);
+	/* without verify, a repair would point to the damaged block again */
+	if (g->deduplicate && (e = set_int(pool, "dedup",
+	    ZIO_CHECKSUM_SHA256 | ZIO_CHECKSUM_VERIFY)) != 0)
 		return (e);
 	return (dmu_objset_create(vol, DMU_OST_ZVOL, 0, NULL, create_objects,
 	    g));
@@ -155,16 +154,14 @@ set_comment(const char *pool, const char *comment)
 /* The comment comes last: without it, an extent has no finished volume. */
 int
 cask_create(const char *pool, const char *path, const char *comment,
-    uint64_t size, uint64_t block_size, int compress)
+    cask_shape shape)
 {
-	geometry_t g = { size, block_size };
-
 	file_forget_errors(path);
 	int e = create_pool(pool, path);
 
 	if (e != 0)
 		return (e);
-	e = create_datasets(pool, &g, compress);
+	e = create_datasets(pool, &shape);
 	if (e == 0)
 		e = set_comment(pool, comment);
 	if (e == 0)

@@ -32,7 +32,7 @@ func (s *Store) startJournal() error {
 			return err
 		}
 	}
-	if s.opt.NoJournal {
+	if s.opt.NoJournal || s.deduplicates() { // a write-back cannot change the deduplication table
 		return nil
 	}
 	if e == C.int(syscall.ENOENT) {

@@ -25,6 +25,7 @@ begin_request(const extent_t *x, io_t kind, uint64_t off, struct iovec *iov)
 {
 	kind.fd = x->fd;
 	kind.vhost = x->vhost;
+	kind.cipher = x->cipher;
 	kind.off = VDEV_LABEL_START_SIZE + off;
 	kind.iov = iov;
 	return (kind);

@@ -18,6 +18,7 @@ typedef struct path {
 	int direct;		/* O_DIRECT when it was opened last */
 	int fd;			/* -1 while it is closed; atomic */
 	cask_vhost *vhost;	/* not NULL: the path is only a name */
+	cipher_t *cipher;	/* not NULL: the file is encrypted */
 } path_t;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -46,6 +47,16 @@ void
 cask_vhost_name(const char *path, cask_vhost *v)
 {
 	path_of(path)->vhost = v;
+}
+
+int
+cask_use_key(const char *path, const void *key)
+{
+	path_t *p = path_of(path);
+
+	cipher_destroy(p->cipher);
+	p->cipher = key == NULL ? NULL : cipher_create(key);
+	return (key != NULL && p->cipher == NULL ? EINVAL : 0);
 }
 
 static int
@@ -135,6 +146,7 @@ extent_open(extent_t *x, const char *path, int writable)
 {
 	x->path = path_of(path);
 	x->vhost = x->path->vhost;
+	x->cipher = x->path->cipher;
 	x->fd = -1;
 	int e = x->vhost != NULL ? 0 : open_file(x, path, writable);
 	x->path->direct = x->direct;
@@ -222,6 +234,8 @@ transfer(const char *path, io_kind_t kind, struct iovec part, uint64_t off)
 
 	if (io.vhost == NULL && (io.fd = open64(path, how)) < 0)
 		return (errno);
+	if (io.fd >= 0 && kind == IO_READ)	/* ask the disk */
+		(void) posix_fadvise(io.fd, off, io.len, POSIX_FADV_DONTNEED);
 	int e = fault_sector(&io);
 	while (e == 0 && part.iov_len > 0) {
 		int n = io_call(&io);
@@ -239,19 +253,41 @@ transfer(const char *path, io_kind_t kind, struct iovec part, uint64_t off)
 }
 
 int
-file_read(const char *path, void *buf, size_t len, uint64_t off)
+cask_raw_read(const char *path, void *buf, size_t len, uint64_t off)
 {
 	return (transfer(path, IO_READ, (struct iovec){ buf, len }, off));
 }
 
 int
-cask_zero(const char *path, uint64_t off, size_t len)
+cask_raw_write(const char *path, void *buf, size_t len, uint64_t off)
 {
-	void *p = calloc(1, len);
-	int e = p == NULL ? ENOMEM :
-	    transfer(path, IO_WRITE, (struct iovec){ p, len }, off);
+	return (transfer(path, IO_WRITE, (struct iovec){ buf, len }, off));
+}
 
-	free(p);
+int
+cask_raw_flush(const char *path)
+{
+	path_t *p = path_of(path);
+	io_t io = { .kind = IO_FLUSH, .fd = -1, .vhost = p->vhost };
+
+	if (io.vhost == NULL &&
+	    (io.fd = open64(path, O_CLOEXEC | O_WRONLY)) < 0)
+		return (errno);
+	int e = flushed(p, &io, io_now(&io));
+	if (io.fd >= 0)
+		(void) close(io.fd);
+	return (e);
+}
+
+int
+file_read(const char *path, void *buf, size_t len, uint64_t off)
+{
+	io_t io = { .kind = IO_READ, .cipher = path_of(path)->cipher,
+	    .off = off, .iov = &(struct iovec){ buf, len }, .parts = 1 };
+	int e = cask_raw_read(path, buf, len, off);
+
+	if (e == 0 && io.cipher != NULL)
+		cipher_decrypt(&io);
 	return (e);
 }
 

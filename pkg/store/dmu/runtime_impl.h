@@ -79,12 +79,15 @@ int inline_writes_log(void);
 
 typedef enum { IO_READ, IO_WRITE, IO_FLUSH, IO_DISCARD } io_kind_t;
 
+typedef struct cipher cipher_t;
+
 /* One request to a file; done is called once, on any thread. */
 typedef struct io {
 	io_kind_t kind;
 	int stable;		/* a write that needs no flush; io_here only */
 	int fd;
 	cask_vhost *vhost;	/* not NULL: in place of fd */
+	const cipher_t *cipher;	/* not NULL: the file is encrypted */
 	int (*progress)(struct io *, int result);	/* for vhost */
 	size_t len;		/* of the whole request */
 	uint64_t off;		/* of what is left to do */
@@ -94,6 +97,17 @@ typedef struct io {
 	struct io *next;	/* in a queue of the engine */
 	uint64_t id;		/* in the undo log */
 } io_t;
+
+/* runtime_cipher.c: key has 64 bytes. Returns NULL after a failure. */
+cipher_t *cipher_create(const unsigned char *key);
+void cipher_destroy(cipher_t *c);
+/*
+ * The request that the file gets for io, which it then ends: io itself without
+ * a cipher. With one, each part is whole sectors of EXTENT_ALIGN bytes.
+ */
+io_t *cipher_wrap(io_t *io);
+/* For a read that was not wrapped, and has succeeded. */
+void cipher_decrypt(const io_t *io);
 
 /* runtime_request.c: count a request, then do it. */
 void io_count(const io_t *io);
@@ -185,6 +199,7 @@ void io_submit(io_t *io);
 typedef struct {
 	int fd;
 	cask_vhost *vhost;	/* not NULL: in place of fd */
+	const cipher_t *cipher;
 	int direct;		/* O_DIRECT */
 	uint64_t size;		/* of the file when ZFS opened it last */
 	struct path *path;	/* where failures are remembered */

@@ -29,6 +29,7 @@ io_select(int wanted, int *why)
 void
 io_submit(io_t *io)
 {
+	io = cipher_wrap(io);
 	io_count(io);
 	io->progress = io_progress;
 	if (io->vhost != NULL)

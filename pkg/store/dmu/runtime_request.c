@@ -112,7 +112,7 @@ void
 io_here(io_t *io)
 {
 	io_count(io);
-	do_rest(io);
+	do_rest(cipher_wrap(io));
 }
 
 int

@@ -146,7 +146,7 @@ add_part(void *buf, size_t len, void *arg)
 	return (0);
 }
 
-/* O_DIRECT needs aligned memory. Nearly all of ZFS's is. */
+/* O_DIRECT and the cipher need aligned memory. Nearly all of ZFS's is. */
 static int
 aligned(const parts_t *p)
 {
@@ -163,12 +163,13 @@ static vdev_io_t *
 request(zio_t *zio, io_kind_t kind)
 {
 	const extent_t *x = zio->io_vd->vdev_tsd;
+	int strict = x->direct || x->cipher != NULL;
 	char *copy = NULL;
 	parts_t p;
 
 	p.n = 0;
 	if (kind != IO_FLUSH && (abd_iterate_func(zio->io_abd, 0, zio->io_size,
-	    add_part, &p) != 0 || (x->direct && !aligned(&p)))) {
+	    add_part, &p) != 0 || (strict && !aligned(&p)))) {
 		VERIFY0(posix_memalign((void **)&copy, EXTENT_ALIGN,
 		    zio->io_size));
 		if (kind == IO_WRITE)
@@ -259,6 +260,7 @@ start(zio_t *zio, io_kind_t kind)
 	v->io.kind = kind;
 	v->io.fd = v->extent->fd;
 	v->io.vhost = v->extent->vhost;
+	v->io.cipher = v->extent->cipher;
 	v->io.done = finished;
 	if (kind != IO_FLUSH) {
 		v->io.off = zio->io_offset;

@@ -86,8 +86,16 @@ void cask_vhost_fail(cask_vhost *v);
 /* Returns 1 when the pool on the extent does not use the page cache. */
 int cask_direct(const char *path);
 
-/* Write zeroes to an extent whose pool is not open. */
-int cask_zero(const char *path, uint64_t off, size_t len);
+/*
+ * From now on the extent is encrypted with key, which has 64 bytes; with NULL
+ * it is not. Its pool is not open.
+ */
+int cask_use_key(const char *path, const void *key);
+
+/* The extent as it is on the disk, past the cipher and the pool. */
+int cask_raw_read(const char *path, void *buf, size_t len, uint64_t off);
+int cask_raw_write(const char *path, void *buf, size_t len, uint64_t off);
+int cask_raw_flush(const char *path);
 
 /*
  * Returns the errno of the first write of the extent that failed since it was
@@ -99,9 +107,15 @@ int cask_io_error(const char *path);
 int cask_label(const char *path, char *name, char *comment, size_t len,
     uint64_t *min_bytes);
 
-/* compress: 0 off, 1 lz4, 2 zstd */
+typedef struct {
+	uint64_t size;
+	uint64_t block_size;
+	int compress;		/* 0 off, 1 lz4, 2 zstd */
+	_Bool deduplicate;
+} cask_shape;
+
 int cask_create(const char *pool, const char *path, const char *comment,
-    uint64_t size, uint64_t block_size, int compress);
+    cask_shape shape);
 int cask_import(const char *pool, const char *path);
 int cask_export(const char *pool);
 
@@ -110,6 +124,7 @@ int cask_export(const char *pool);
 typedef struct {
 	uint64_t parents;	/* indirect blocks in the volume's own cache */
 	_Bool records;		/* ZFS caches those that are read at random */
+	uint64_t table;		/* most bytes of the deduplication table */
 } cask_cache;
 
 /* With accept_loss, a replay goes on without what it cannot read. */
@@ -134,6 +149,16 @@ uint64_t cask_metaslab_size(cask_vol *v);
 void cask_info(cask_vol *v, uint64_t *words);
 /* Bytes that are allocated in the pool, and that the volume can still take. */
 void cask_space(cask_vol *v, uint64_t *used, uint64_t *room);
+
+typedef struct {
+	uint64_t data;		/* bytes of the records that are no holes */
+	uint64_t stored;	/* what they take, with their indirect blocks */
+	uint64_t deduplicated;	/* bytes that this saves in the pool */
+	_Bool table_full;
+} cask_saved;
+
+void cask_savings(cask_vol *v, cask_saved *out);
+int cask_deduplicates(cask_vol *v);
 int cask_suspended(cask_vol *v);
 /* Use the space of an extent whose file has grown. May block. */
 int cask_expand(cask_vol *v);

@@ -41,7 +41,7 @@ const (
 // Store is a volume on an extent. It implements store.Store.
 type Store struct {
 	opt    Options
-	lock   medium
+	lock   *lockedExtent
 	info   store.Info // only BlockSize
 	direct bool       // the extent's file is used without the page cache
 
@@ -79,7 +79,7 @@ type Store struct {
 	keep  keptState
 }
 
-func newStore(o Options, vol *C.cask_vol, lock medium) *Store {
+func newStore(o Options, vol *C.cask_vol, lock *lockedExtent) *Store {
 	s := &Store{
 		opt: o, vol: vol, lock: lock,
 		readers:   make(chan struct{}, maxReaders),
@@ -162,6 +162,9 @@ func (s *Store) Describe() string {
 		how = "vhost-user"
 	case s.direct:
 		how = Engine() + ", O_DIRECT"
+	}
+	if id := s.KeyID(); id != "" {
+		how += ", encrypted with key " + id
 	}
 	if !s.journaled {
 		how += ", without the journal"

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
@@ -38,6 +39,15 @@ func Engine() string { return "" }
 
 // Describe says nothing in this build.
 func (*Store) Describe() string { return "" }
+
+// KeyID returns no ID in this build.
+func (*Store) KeyID() string { return "" }
+
+// Rekey returns ErrUnsupported.
+func (*Store) Rekey(diskkey.Ring) error { return ErrUnsupported }
+
+// Report implements store.Reporter.
+func (*Store) Report() (store.Report, error) { return store.Report{}, ErrUnsupported }
 
 // Info implements store.Store.
 func (*Store) Info() store.Info { return store.Info{} }

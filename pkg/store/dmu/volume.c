@@ -126,8 +126,10 @@ cask_open(const char *pool, const char *path, cask_cache cache,
 	v->caches_records = cache.records;
 	v->accept_loss = accept_loss;
 	int e = own_dataset(v, B_FALSE);
-	if (e == 0)
+	if (e == 0) {
+		v->spa->spa_dedup_table_quota = cache.table;
 		e = recover(v);
+	}
 	if (e != 0) {
 		release(v);
 		return (e);

@@ -4,5 +4,5 @@ package dmu
 
 // ZFS as hack/zfs.sh compiles it.
 
-// #cgo LDFLAGS: -lcask-zpool -llz4 -ltirpc -lz -ldl -lrt -lm -lpthread
+// #cgo LDFLAGS: -lcask-zpool -lcrypto -llz4 -ltirpc -lz -ldl -lrt -lm -lpthread
 import "C"

@@ -33,7 +33,7 @@ type Context struct {
 	Shared bool
 	// Disk says that the attachment is that of a share's pod.
 	Disk bool
-	// TLS says that the connection to a share is encrypted.
+	// TLS says that the connection is to be encrypted.
 	TLS bool
 }
 

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -22,6 +23,7 @@ import (
 	"github.com/cask-storage/cask/pkg/attach/agent"
 	"github.com/cask-storage/cask/pkg/attach/fabrics"
 	"github.com/cask-storage/cask/pkg/attach/initiator"
+	"github.com/cask-storage/cask/pkg/replication/peer"
 )
 
 const (
@@ -101,7 +103,11 @@ func (c Child) Run(ctx context.Context) error {
 	}
 	go gotune.FitProcs(context.WithoutCancel(ctx), gotune.CPU) // ends with the process
 	return agent.RunChild(context.WithoutCancel(ctx), agent.ChildOptions{
-		Dir: c.Dir, Open: initiator.Opener(c.Log), Mount: mounter.Mounter{Log: c.Log}.Mount, Helper: c.Helper,
+		Dir: c.Dir, Open: initiator.OpenerWithTLS(c.Log, dialTLS), Mount: mounter.Mounter{Log: c.Log}.Mount, Helper: c.Helper,
 		Ready: os.NewFile(agent.ReadyFD, "ready"), Secrets: os.NewFile(agent.SecretsFD, "secrets"), ConnectTimeout: connectTimeout, Log: c.Log,
 	})
+}
+
+func dialTLS(ctx context.Context, r agent.Request) (net.Conn, error) {
+	return peer.Tunnel{Name: r.NQN, HostSecret: r.Secrets.Host, ControllerSecret: r.Secrets.Controller}.Dial(ctx, r.Address)
 }

@@ -11,11 +11,8 @@ package link
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -63,11 +60,9 @@ func (s Share) keys() (peer.Keys, peer.Identity, error) {
 	if err := s.Secrets.Check(); err != nil {
 		return peer.Keys{}, peer.Identity{}, fmt.Errorf("the keys of volume %s: %w", s.Volume, err)
 	}
-	h := hmac.New(sha256.New, []byte(s.Secrets.Host+"\n"+s.Secrets.Controller))
-	h.Write([]byte("mount the share"))
-	keys, err := peer.Given([]byte(hex.EncodeToString(h.Sum(nil))))
+	keys := peer.Derived(s.Secrets.Host+"\n"+s.Secrets.Controller, "mount the share")
 	keys.Encrypt = s.Encrypt
-	return keys, peer.Identity{Volume: s.Volume, Replica: "share"}, err
+	return keys, peer.Identity{Volume: s.Volume, Replica: "share"}, nil
 }
 
 // Accept authenticates a node. The caller must Answer on the connection that it returns.

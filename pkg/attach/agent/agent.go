@@ -215,7 +215,7 @@ func (a *Agent) Attach(ctx context.Context, r Request) (Info, error) {
 	}
 	if t := a.get(s.Volume); t != nil {
 		i, err := a.info(ctx, t)
-		if t.rec.Spec == s && !i.Link.Lost {
+		if t.rec.Spec.IsSameAttachment(s) && !i.Link.Lost {
 			return i, err
 		}
 		a.opt.Log.Info("replacing an older attachment", "volume", s.Volume, "old", t.rec.Spec.HostNQN, "new", s.HostNQN, "lost", i.Link.Lost)
@@ -268,6 +268,9 @@ func (a *Agent) addDevice(ctx context.Context, t *attachment, r Request) error {
 		return fmt.Errorf("%w; with the chart value attach.path=auto, the volume would attach in user space", err)
 	}
 	t.rec.Path, t.rec.Why, t.rec.Pod = PathUser, err.Error(), a.opt.Identity.Pod
+	if r.TLS {
+		t.rec.Why += "; encrypted with TLS"
+	}
 	return a.addChild(ctx, t, r.Secrets)
 }
 
@@ -306,6 +309,9 @@ func (a *Agent) addKernel(ctx context.Context, t *attachment, r Request) error {
 		return fmt.Errorf("%w: the kernel would show the volume's keys to other pods; the chart value attach.path=kernel accepts that", ErrNoKernel)
 	}
 	t.rec.Path, t.rec.Why = PathKernel, "/dev/nvme-fabrics takes NVMe/TCP"
+	if r.TLS {
+		t.rec.Why += "; not encrypted: the kernel cannot use Cask's TLS"
+	}
 	if err := t.rec.write(t.dir); err != nil {
 		return err
 	}

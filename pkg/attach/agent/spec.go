@@ -25,8 +25,14 @@ type Spec struct {
 	Frontend string `json:"frontend,omitempty"`
 	// Shared says that other hosts write too, so that a flush must always reach the target.
 	Shared bool `json:"shared,omitempty"`
-	// TLS says that the connection to a share is encrypted.
+	// TLS says that the connection is encrypted, unless the kernel's NVMe/TCP host makes it.
 	TLS bool `json:"tls,omitempty"`
+}
+
+// IsSameAttachment ignores TLS: an attachment keeps what it began with.
+func (s Spec) IsSameAttachment(other Spec) bool {
+	s.TLS = other.TLS
+	return s == other
 }
 
 // Request is a Spec and what its host and target prove themselves with, by

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 
 	"github.com/cask-storage/cask/pkg/attach/agent"
 	"github.com/cask-storage/cask/pkg/attach/fabrics"
@@ -21,10 +22,20 @@ import (
 
 const ioQueues = 1
 
-// Opener connects to targets.
+// Opener connects to targets, but not with TLS.
 func Opener(log *slog.Logger) agent.Opener {
+	return OpenerWithTLS(log, func(context.Context, agent.Request) (net.Conn, error) {
+		return nil, fmt.Errorf("TLS: %w", errors.ErrUnsupported)
+	})
+}
+
+// DialTLS connects to the address of a request.
+type DialTLS func(context.Context, agent.Request) (net.Conn, error)
+
+// OpenerWithTLS connects to targets, with dial if an attachment asks for TLS.
+func OpenerWithTLS(log *slog.Logger, dial DialTLS) agent.Opener {
 	return func(ctx context.Context, r agent.Request) (agent.Opened, error) {
-		dev, err := open(ctx, r, log)
+		dev, err := open(ctx, r, log, dial)
 		if notAdmitted(err) || errors.Is(err, dhchap.ErrFailed) {
 			return agent.Opened{}, fmt.Errorf("%w: %w", agent.ErrRefused, err)
 		}
@@ -35,13 +46,16 @@ func Opener(log *slog.Logger) agent.Opener {
 	}
 }
 
-func open(ctx context.Context, r agent.Request, log *slog.Logger) (*ride.Device, error) {
+func open(ctx context.Context, r agent.Request, log *slog.Logger, dial DialTLS) (*ride.Device, error) {
 	s := r.Spec
 	if s.Frontend == agent.FrontendISCSI {
 		return initiator.Attach(ctx, initiator.Config{Addr: s.Address, Target: agent.IQN(s.NQN), Initiator: agent.IQN(s.HostNQN), Log: log})
 	}
 	cfg := configOf(s)
 	cfg.Log, cfg.Secrets = log, r.Secrets
+	if s.TLS {
+		cfg.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, r) }
+	}
 	return host.Attach(ctx, cfg)
 }
 

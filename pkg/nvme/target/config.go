@@ -34,6 +34,7 @@ type Config struct {
 	// nil, the host need not authenticate. Errors have the same meaning as those of
 	// Admit.
 	Authenticate func(ctx context.Context, hostNQN string) (dhchap.Secrets, error)
+	Tunnel       Tunnel // zero: there is none
 	PortID       uint16 // in the discovery log: 1
 	Log          *slog.Logger
 	// Logf takes the lines of the log when Log is nil.

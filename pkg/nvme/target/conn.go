@@ -21,7 +21,8 @@ import (
 type conn struct {
 	t      *Target
 	server *server
-	nc     net.Conn
+	socket net.Conn
+	nc     net.Conn // the socket, or a tunnel in it; set by handshake, like rd
 	rd     *tcp.Reader
 	ctx    context.Context // ends with the connection
 
@@ -60,10 +61,7 @@ type conn struct {
 
 func newConn(t *Target, s *server, nc net.Conn) *conn {
 	return &conn{
-		t: t, server: s, nc: nc, align: 4, depth: 1,
-		rd: tcp.NewReader(nc, tcp.Options{
-			Role: tcp.Controller, MaxCapsule: adminCapsule, MaxData: maxH2CData, Buffer: readBuffer,
-		}),
+		t: t, server: s, socket: nc, nc: nc, align: 4, depth: 1,
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
@@ -71,11 +69,11 @@ func newConn(t *Target, s *server, nc net.Conn) *conn {
 // Abort closes the socket. The reader notices and cleans up.
 func (c *conn) Abort() {
 	c.abandoned.Store(true)
-	_ = c.nc.Close()
+	_ = c.socket.Close()
 }
 
 // remote is the host's address, for the log.
-func (c *conn) remote() string { return c.nc.RemoteAddr().String() }
+func (c *conn) remote() string { return c.socket.RemoteAddr().String() }
 
 // Settled reports whether the queue is connected.
 func (c *conn) Settled() bool { return c.connected.Load() }
@@ -113,9 +111,15 @@ func (c *conn) serve(ctx context.Context) {
 
 // handshake exchanges ICReq and ICResp.
 func (c *conn) handshake() error {
-	if err := c.nc.SetDeadline(time.Now().Add(c.t.cfg.Limits.Handshake)); err != nil {
+	deadline := time.Now().Add(c.t.cfg.Limits.Handshake)
+	if err := c.nc.SetDeadline(deadline); err != nil {
 		return err
 	}
+	in, err := c.enterTunnel(deadline)
+	if err != nil {
+		return err
+	}
+	c.rd = tcp.NewReader(in, tcp.Options{Role: tcp.Controller, MaxCapsule: adminCapsule, MaxData: maxH2CData, Buffer: readBuffer})
 	p, err := c.rd.Next()
 	if err != nil {
 		return fmt.Errorf("waiting for ICReq: %w", err)

@@ -2,10 +2,12 @@ package frontend
 
 import (
 	"context"
+	"net"
 
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/nvme"
 	nvmetarget "github.com/cask-storage/cask/pkg/nvme/target"
+	"github.com/cask-storage/cask/pkg/replication/peer"
 	"github.com/cask-storage/cask/pkg/volume"
 )
 
@@ -20,6 +22,7 @@ func newNVMe(c Config) (*Frontend, error) {
 	cfg := nvmetarget.Config{Log: c.Log, Locate: s.locate}
 	if c.Credentials != "" {
 		cfg.Authenticate = c.Credentials.DHCHAP
+		cfg.Tunnel = nvmetarget.Tunnel{FirstByte: peer.TunnelByte, Accept: c.acceptTLS}
 	}
 	if c.Access != nil {
 		cfg.Admit = c.admitter(nvmetarget.ErrNotAdmitted)
@@ -29,6 +32,15 @@ func newNVMe(c Config) (*Frontend, error) {
 		return nil, err
 	}
 	return &Frontend{nvmeServer{t, c}, s}, nil
+}
+
+// acceptTLS does so whatever spec.encryption says now: an attachment keeps what it began with.
+func (c Config) acceptTLS(ctx context.Context, nc net.Conn) (net.Conn, error) {
+	keys, err := c.Credentials.DHCHAP(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	return peer.Tunnel{Name: volume.SubsystemNQN(c.Volume), HostSecret: keys.Host, ControllerSecret: keys.Controller}.Accept(ctx, nc)
 }
 
 func (s nvmeServer) add(ctx context.Context, name string, d block.Device) error {

@@ -128,9 +128,9 @@ attack: build-target build-replica ## random faults against real processes (root
 	@hack/attack.sh
 
 .PHONY: datapath
-datapath: ## a random test of target and replicas on real ZFS, with new seeds (DURATION=1h, or SEED=1 to repeat one run; ROUNDS=10 WITHOUT=clone,zdb)
-	@. hack/lib.sh && with_zfs && go test -count 1 -timeout 0 -v ./test/datapath -duration $(or $(DURATION),1h) \
-		$(if $(SEED),-seed $(SEED)) -rounds $(or $(ROUNDS),10) $(if $(WITHOUT),-without '$(WITHOUT)')
+datapath: ## a random test of target and replicas on real ZFS, with new seeds (DURATION=1h, or SEED=1 to repeat one run; ROUNDS=10 WITHOUT=clone,zdb EXTENTS=encrypted)
+	@. hack/lib.sh && with_zfs && with_pinned_tools && go test -count 1 -timeout 0 -v ./test/datapath -duration $(or $(DURATION),1h) \
+		$(if $(SEED),-seed $(SEED)) -rounds $(or $(ROUNDS),10) $(if $(WITHOUT),-without '$(WITHOUT)') $(if $(EXTENTS),-extents '$(EXTENTS)')
 
 .PHONY: store-mix
 store-mix: ## a random test of one ZFS store with kills and power loss, in all record sizes (DURATION=15m SEED=1)

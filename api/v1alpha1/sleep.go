@@ -29,7 +29,7 @@ const (
 	TaskScrub   = "Scrub"   // they are scrubbed and compared
 	TaskDrop    = "Drop"    // deleted snapshots are dropped
 
-	TaskDescribe = "Describe" // the replicas learn that the claim has changed or is deleted
+	TaskDescribe = "Describe" // the replicas learn that the claim or the key has changed
 )
 
 // ReasonNodeTainted is the reason of ConditionPodsReady, or of a sleeping replica, when a taint keeps

@@ -27,6 +27,10 @@ import (
 // +kubebuilder:validation:XValidation:rule="!(has(self.share) && self.share) || has(self.authentication) && self.authentication == 'nodes' && !(has(self.readOnly) && self.readOnly)",message="a share needs authentication nodes, and cannot be readOnly"
 // +kubebuilder:validation:XValidation:rule="!has(self.clients) || has(self.share) && self.share",message="only a share has clients"
 // +kubebuilder:validation:XValidation:rule="!has(self.clients) || !has(self.encryption) || self.encryption != 'tls' || has(oldSelf.encryption) && oldSelf.encryption == 'tls'",message="encryption cannot become tls while a share has clients, which have mounted it without: stop the pods that use it first"
+// +kubebuilder:validation:XValidation:rule="has(self.encryptionAtRest) && self.encryptionAtRest || !(has(oldSelf.encryptionAtRest) && oldSelf.encryptionAtRest)",message="encryptionAtRest cannot be turned off: clone the claim into another StorageClass"
+// +kubebuilder:validation:XValidation:rule="!has(self.encryptionKeySecret) || has(self.encryptionAtRest) && self.encryptionAtRest",message="encryptionKeySecret needs encryptionAtRest"
+// +kubebuilder:validation:XValidation:rule="(has(self.deduplication) && self.deduplication) == (has(oldSelf.deduplication) && oldSelf.deduplication)",message="deduplication cannot change: clone the claim into another StorageClass"
+// +kubebuilder:validation:XValidation:rule="!(has(self.deduplication) && self.deduplication) || self.recordSize in ['64Ki', '128Ki']",message="deduplication needs a recordSize of 64Ki or 128Ki"
 type VolumeSpec struct {
 	// Size of the block device that the application sees, in bytes; a multiple of 1Mi. It
 	// can grow at any time. A larger size that the volume has not reached yet can be
@@ -119,9 +123,9 @@ type VolumeSpec struct {
 	// +optional
 	// +kubebuilder:validation:Enum=none;nodes
 	Authentication string `json:"authentication,omitempty"`
-	// Encryption of the traffic between the target and the replicas: none (the default) or tls
-	// (TLS 1.3). Target and replicas authenticate each other in either case. A change restarts
-	// the volume's pods one at a time.
+	// Encryption of the volume's traffic: none (the default) or tls (TLS 1.3). It covers target and
+	// replicas, and with authentication nodes also new attachments in user space. Target and replicas
+	// authenticate each other in either case. A change restarts the volume's pods one at a time.
 	// +optional
 	// +kubebuilder:validation:Enum=none;tls
 	Encryption string `json:"encryption,omitempty"`
@@ -188,6 +192,7 @@ type VolumeSpec struct {
 	// +optional
 	Clients Hosts `json:"clients,omitempty"`
 
+	AtRest       `json:",inline"`
 	ShareAccess  `json:",inline"`
 	IOLimits     `json:",inline"`
 	VolumeGrowth `json:",inline"`
@@ -262,7 +267,7 @@ const (
 )
 
 // VolumeReplica is one copy of the volume. The operator writes id, node, pool, zone,
-// address, leaving and releasing; the target writes state, reason and message; the IO
+// address, leaving and releasing; the target writes state, reason, message and keyID; the IO
 // container writes reservedBytes and released.
 type VolumeReplica struct {
 	// Identifier of the replica, unique within the volume and never reused: r0, r1, …
@@ -285,6 +290,11 @@ type VolumeReplica struct {
 	Reason string `json:"reason,omitempty"`
 	// Explanation of the state, or progress of the replica.
 	Message string `json:"message,omitempty"`
+	// ID of the key that the extent needs, or none if it is not encrypted. Absent until the replica
+	// has reported it, and without spec.encryptionAtRest.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	KeyID string `json:"keyID,omitempty"`
 	// Space that the pool reserves for the replica, including the space for its snapshots.
 	// Absent while that is no more than the volume itself needs. A new replica gets the same
 	// amount.
@@ -334,6 +344,9 @@ type VolumeTarget struct {
 	// +optional
 	// +listType=set
 	Writers []string `json:"writers,omitempty"`
+	// Whether the target accepts TLS from nodes. Those of v0.2.0 and earlier do not.
+	// +optional
+	TLS bool `json:"tls,omitempty"`
 	// ID of the oldest attachment and a digest of the keys that it received, as ID:digest.
 	// Written by the operator.
 	// +optional
@@ -415,6 +428,9 @@ type VolumeStatus struct {
 	// Size that hosts may use now. It becomes spec.size when every replica has space for it.
 	// +optional
 	Size *resource.Quantity `json:"size,omitempty"`
+	// Space that compression and deduplication save on each replica. Absent while there is no data.
+	// +optional
+	Savings *VolumeSavings `json:"savings,omitempty"`
 	// Change of the consistency level or of the voters that is in progress.
 	// +optional
 	Change string `json:"change,omitempty"`

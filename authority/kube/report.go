@@ -81,6 +81,7 @@ func refused(obj *v1alpha1.Volume, s target.Status) []metav1.Condition {
 func (v *Volume) describe(obj *v1alpha1.Volume, s target.Status) []metav1.Condition {
 	st := &obj.Status
 	st.Target.Pod, st.Target.Node = v.o.Pod, v.o.Node
+	st.Target.TLS = obj.NodesAuthenticate()
 	st.Described = cmp.Or(s.Core.Described, st.Described)
 	recordRepair(st, s.Repaired)
 	if s.Scrubbed {
@@ -104,6 +105,7 @@ func (v *Volume) describe(obj *v1alpha1.Volume, s target.Status) []metav1.Condit
 			healthy = unhealthy(r)
 		}
 	}
+	describeStorage(obj, s.Stores)
 	if all := int(obj.Spec.Replicas); staying < all {
 		if healthy.Status == metav1.ConditionTrue {
 			healthy = metav1.Condition{Type: v1alpha1.ConditionHealthy, Status: metav1.ConditionFalse, Reason: "ReplicaMissing",

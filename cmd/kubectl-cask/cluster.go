@@ -25,7 +25,7 @@ var commands = []func(cl *cluster) *cobra.Command{
 	backupsCommand, restoreCommand, downloadCommand,
 	volumesCommand, explainCommand, whyCommand, verifyCommand, repairCommand, poolsCommand, snapshotsCommand, diffCommand, rollbackCommand,
 	promoteCommand, demoteCommand, resyncCommand,
-	undeleteCommand, purgeCommand, importCommand, exportCommand,
+	undeleteCommand, purgeCommand, keysCommand, importCommand, exportCommand,
 	rebalanceCommand, recoverCommand, preflightCommand, uninstallCommand,
 }
 

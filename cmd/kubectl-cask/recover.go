@@ -37,6 +37,7 @@ func recoverCommand(cl *cluster) *cobra.Command {
 	f.BoolVar(&job.AcceptLoss, "accept-loss", false, "go on without missing replicas, although writes may be lost")
 	claims := f.StringArray("claim", nil, "VOLUME=NAMESPACE/NAME gives a volume this claim, and VOLUME=- gives it none")
 	f.StringSliceVar(&job.Without, "without", nil, "VOLUME-rN or VOLUME-rN@NODE: an extent or replica that counts as lost")
+	f.StringSliceVar(&job.KeySecrets, "key-secret", nil, "Secret in Cask's namespace with the key of encrypted extents, besides cask-disk-key")
 	f.BoolVarP(&job.Yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&job.DryRun, "dry-run", false, "only show the plan")
 	output := f.StringP("output", "o", "text", "format of the plan: text or json")
@@ -53,6 +54,7 @@ func recoverCommand(cl *cluster) *cobra.Command {
 			return err
 		}
 		job.Only, job.Without, job.System = normalizeNames(args), normalizeNames(job.Without), cl.system
+		job.KeySecrets = normalizeNames(job.KeySecrets)
 		job.In, job.Out, job.Progress = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if err := connectJob(cfg, &job); err != nil {
 			return err

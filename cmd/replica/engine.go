@@ -13,11 +13,24 @@ import (
 // open opens the ZFS pool on an extent's file.
 func (o options) open(path string) (store.Store, error) {
 	o.engine.Path, o.engine.VhostUser = path, o.BackEnd(context.Background(), path)
-	return o.opened(dmu.Open(o.engine))
+	return o.opened(o.openWithKeys())
+}
+
+// openWithKeys needs no key for an extent that is not encrypted.
+func (o options) openWithKeys() (s *dmu.Store, err error) {
+	var unusable error
+	o.engine.Keys, unusable = o.keys.Load()
+	if s, err = dmu.Open(o.engine); errors.Is(err, store.ErrKey) {
+		err = errors.Join(fmt.Errorf("%w; add that key to the volume's Secret, or to --disk-keys", err), unusable)
+	}
+	return s, err
 }
 
 // create makes it.
-func (o options) create(path string, size uint64) (store.Store, error) {
+func (o options) create(path string, size uint64) (_ store.Store, err error) {
+	if o.engine.Keys, err = o.keys.Load(); err != nil {
+		return nil, err
+	}
 	o.engine.Path, o.engine.VhostUser, o.engine.Size = path, o.BackEnd(context.Background(), path), size
 	return o.opened(dmu.Create(o.engine))
 }
@@ -29,7 +42,7 @@ func (o options) opened(s *dmu.Store, err error) (store.Store, error) {
 	}
 	o.Log.Info("extent is open", "store", s.Describe())
 	if o.afterOpen != nil {
-		o.afterOpen()
+		o.afterOpen(s)
 	}
 	return s, nil
 }
@@ -37,11 +50,14 @@ func (o options) opened(s *dmu.Store, err error) (store.Store, error) {
 // replayExtent opens and closes the extent of --replay. Then its pool has everything.
 func (o options) replayExtent(out io.Writer) error {
 	o.engine.Path, o.engine.NoJournal = o.replay, true
-	s, err := dmu.Open(o.engine)
+	s, err := o.openWithKeys()
 	if err != nil {
 		return err
 	}
-	mark := s.Info().Mark
+	mark, next := s.Info().Mark, "Stock ZFS can import it."
+	if s.KeyID() != "" {
+		next = "Stock ZFS can import it when cryptsetup has opened it."
+	}
 	lost, err := s.Lost()
 	if err = errors.Join(err, s.Close()); err != nil {
 		return err
@@ -49,6 +65,6 @@ func (o options) replayExtent(out io.Writer) error {
 	if len(lost) > 0 {
 		fmt.Fprintf(out, "These bytes are lost, and read as zeroes or give an I/O error: %v\n", lost)
 	}
-	_, err = fmt.Fprintf(out, "%s has the operations up to %d. Stock ZFS can import it.\n", o.replay, mark)
+	_, err = fmt.Fprintf(out, "%s has the operations up to %d. %s\n", o.replay, mark, next)
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/internal/app/replicad"
+	"github.com/cask-storage/cask/internal/rules/inspection"
 	"github.com/cask-storage/cask/internal/sys/gotune"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/internal/sys/version"
@@ -30,9 +31,10 @@ type options struct {
 	replay string // path of an extent
 	// inspect has names of extents, separated by commas.
 	inspect string
+	keys    replicad.DiskKeys
 
 	// afterOpen may be nil. An open must not wait for space: no target could be told why.
-	afterOpen func()
+	afterOpen func(*dmu.Store)
 }
 
 func main() {
@@ -59,7 +61,13 @@ func main() {
 		}
 		return
 	}
-	o.afterOpen, o.WaitsForSpace = func() { dmu.WaitForSpace(ctx) }, dmu.WaitsForSpace
+	o.WaitsForSpace = dmu.WaitsForSpace
+	o.afterOpen = func(s *dmu.Store) {
+		dmu.WaitForSpace(ctx)
+		if s.KeyID() != "" {
+			go o.keys.Follow(ctx, s, o.Log) // ends with ctx
+		}
+	}
 	o.OpenStore, o.CreateStore = o.open, o.create
 	if err := replicad.Run(ctx, o.Config); err != nil {
 		o.Log.Error("the replica has stopped", "volume", o.Volume, "replica", o.Replica, "err", err)
@@ -81,6 +89,8 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 	f.Uint64Var(&o.engine.Memory, "memory", dmu.DefaultMemory, "bytes of memory that this process may use")
 	f.StringVar(&o.Compression, "compression", "lz4", "compression of a new volume: lz4, zstd or off")
 	blockSize := f.Uint("block-size", dmu.DefaultBlockSize, "record size of a new volume in bytes, a power of two")
+	f.BoolVar(&o.engine.Deduplicate, "deduplicate", false, "store equal records of a new volume once; needs a --block-size of at least 65536")
+	f.StringVar((*string)(&o.keys), "disk-keys", os.Getenv(inspection.KeysVariable), "file with the key of encryption at rest, or directory with the files key and previous*; a new volume is encrypted")
 	f.TextVar(&o.engine.IO, "io-engine", dmu.IOAuto, "io_uring, aio, threads, or auto: the first of them that the kernel and seccomp allow")
 	f.DurationVar(&o.ScrubEvery, "scrub-every", 30*24*time.Hour, "time from the end of one scrub to the start of the next; 0 disables scrubs and pauses a running one")
 	f.BoolVar(&o.engine.NoJournal, "no-journal", false, "persist writes with the ZFS intent log (ZIL) instead of the journal; slower")
@@ -110,6 +120,8 @@ func (o options) check() error {
 	case o.inspect != "":
 	case o.engine.AcceptLoss:
 		return errors.New("cask-replica: --accept-loss needs --replay FILE")
+	case o.Dataset != "" && (o.keys != "" || o.engine.Deduplicate):
+		return errors.New("cask-replica: --zvol cannot have --disk-keys or --deduplicate; set those properties on its dataset")
 	case o.Volume == "" || o.Replica == "" || o.PoolDir == "" && o.Place == "" && o.Dataset == "":
 		return errors.New("cask-replica: give --volume, --replica and --extent-dir, --pool-dir or --zvol")
 	}

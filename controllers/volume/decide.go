@@ -106,6 +106,7 @@ func (p *pass) decide() error {
 	p.checkAcceptedLoss()
 	p.checkCHAPSecret()
 	p.reconcileNodeKeys()
+	p.reconcileEncryption()
 	p.reviewSleepingReplicas()
 	if placed, err := p.placeReplicas(); !placed || err != nil {
 		return err

@@ -66,6 +66,7 @@ type State struct {
 	Snapshots    []string
 	Uninstalling bool
 
+	diskKeys    diskKeys
 	neighbors   neighbors
 	expiry      expiry
 	reclaimable reclaimable
@@ -88,7 +89,7 @@ func (g gatherer) gather(ctx context.Context, name string) (*State, error) {
 	if err := g.cache.Get(ctx, client.ObjectKey{Name: name}, s.Volume); err != nil {
 		return nil, err
 	}
-	for _, read := range []func(context.Context, *State) error{g.readNodesAndPools, g.readOwnedObjects, g.readCHAPSecret, g.readNodeKeys, g.readPeerSecret, g.readSource, g.readDeletionBlockers, g.readNeighbors} {
+	for _, read := range []func(context.Context, *State) error{g.readNodesAndPools, g.readOwnedObjects, g.readCHAPSecret, g.readNodeKeys, g.readPeerSecret, g.readDiskKeys, g.readSource, g.readDeletionBlockers, g.readNeighbors} {
 		if err := read(ctx, s); err != nil {
 			return nil, fmt.Errorf("gather for volume %s: %w", name, err)
 		}

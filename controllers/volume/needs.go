@@ -31,7 +31,7 @@ func needInTurn(task, reason, format string, args ...any) need {
 
 // findNeed returns the first reason to be awake. Those that cannot wait come first.
 func (p *pass) findNeed() need {
-	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findDeletedSnapshot, p.findOldDescription, p.findCheck}
+	all := []func() need{p.findUser, p.findRequest, p.findSnapshotWork, p.findChange, p.findLoss, p.findDeletedSnapshot, p.findOldDescription, p.findEncryptionWork, p.findCheck}
 	if !p.want.Asleep() {
 		all = append(all, p.findFault, p.findFragileQuorum, p.findRecentUse)
 	}

@@ -70,11 +70,14 @@ func (p *pass) updateReplica(u *update, r v1alpha1.VolumeReplica, want *appsv1.D
 	have, ok := p.Deployments[want.Name]
 	u.pods++
 	switch {
+	case !ok && !p.want.Initialized && p.awaitsDiskKey(r):
 	case !ok:
 		p.plan.Create = append(p.plan.Create, want)
 	case !p.undoDeploymentEdits(&have, want):
 	case !isOutdated(&have, want):
 		u.busy = u.busy || p.isCatchingUp(r, &have)
+		return
+	case p.awaitsDiskKey(r): // it must not keep the turn from other volumes
 		return
 	default:
 		u.outdated++

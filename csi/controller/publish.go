@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -196,8 +197,15 @@ func describeWay(v *v1alpha1.Volume, own v1alpha1.VolumeAttachment) publishconte
 	return publishcontext.Context{
 		Address: v.Status.Target.Address, NQN: publishcontext.VolumeNQN(v.Name), NSID: publishcontext.NSID,
 		Attachment: own.ID, ReadOnly: own.ReadOnly, UID: string(v.UID), Frontend: spokenTo(v), Authentication: proven(v),
-		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v) || v.Imported(),
+		Unused: unusedBefore(v), Copy: mayOutgrowFileSystem(v) || v.Imported(), TLS: encryptsAttachment(v),
 	}
+}
+
+// encryptsAttachment is false while a target of a release without TLS serves. Any later target is of
+// this release.
+func encryptsAttachment(v *v1alpha1.Volume) bool {
+	oldTarget := !v.Status.Target.TLS && meta.IsStatusConditionTrue(v.Status.Conditions, v1alpha1.ConditionServing)
+	return v.Spec.Encryption == v1alpha1.EncryptionTLS && v.NodesAuthenticate() && !oldTarget
 }
 
 func (s *Server) answerPublish(ctx context.Context, v *v1alpha1.Volume, node string, way publishcontext.Context) (*csi.ControllerPublishVolumeResponse, error) {

@@ -238,6 +238,11 @@ spec:
                 - quorum
                 - all
                 type: string
+              deduplication:
+                description: |-
+                  Whether equal records of the volume and its snapshots are stored once. It is for archives:
+                  writes take several times as much CPU time. It needs a recordSize of at least 64Ki.
+                type: boolean
               durability:
                 default: flush
                 description: |-
@@ -249,12 +254,25 @@ spec:
                 type: string
               encryption:
                 description: |-
-                  Encryption of the traffic between the target and the replicas: none (the default) or tls
-                  (TLS 1.3). Target and replicas authenticate each other in either case. A change restarts
-                  the volume's pods one at a time.
+                  Encryption of the volume's traffic: none (the default) or tls (TLS 1.3). It covers target and
+                  replicas, and with authentication nodes also new attachments in user space. Target and replicas
+                  authenticate each other in either case. A change restarts the volume's pods one at a time.
                 enum:
                 - none
                 - tls
+                type: string
+              encryptionAtRest:
+                description: |-
+                  Whether the extents are encrypted (AES-256-XTS, with a LUKS2 header). When it is turned on
+                  later, the replicas are replaced one at a time. It cannot be turned off.
+                type: boolean
+              encryptionKeySecret:
+                description: |-
+                  Name of the Secret with the key, in the namespace of the volume's pods. It has the entry key,
+                  and during a key change also entries whose names begin with previous. When absent, the
+                  operator creates and uses the Secret cask-disk-key.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
               frontend:
                 default: nvme
@@ -716,6 +734,20 @@ spec:
                 have mounted it without: stop the pods that use it first'
               rule: '!has(self.clients) || !has(self.encryption) || self.encryption
                 != ''tls'' || has(oldSelf.encryption) && oldSelf.encryption == ''tls'''
+            - message: 'encryptionAtRest cannot be turned off: clone the claim into
+                another StorageClass'
+              rule: has(self.encryptionAtRest) && self.encryptionAtRest || !(has(oldSelf.encryptionAtRest)
+                && oldSelf.encryptionAtRest)
+            - message: encryptionKeySecret needs encryptionAtRest
+              rule: '!has(self.encryptionKeySecret) || has(self.encryptionAtRest)
+                && self.encryptionAtRest'
+            - message: 'deduplication cannot change: clone the claim into another
+                StorageClass'
+              rule: (has(self.deduplication) && self.deduplication) == (has(oldSelf.deduplication)
+                && oldSelf.deduplication)
+            - message: deduplication needs a recordSize of 64Ki or 128Ki
+              rule: '!(has(self.deduplication) && self.deduplication) || self.recordSize
+                in [''64Ki'', ''128Ki'']'
           status:
             description: |-
               Observed state of the volume. The fields epoch, holder, initialized, lostEpoch,
@@ -985,7 +1017,7 @@ spec:
                 items:
                   description: |-
                     VolumeReplica is one copy of the volume. The operator writes id, node, pool, zone,
-                    address, leaving and releasing; the target writes state, reason and message; the IO
+                    address, leaving and releasing; the target writes state, reason, message and keyID; the IO
                     container writes reservedBytes and released.
                   properties:
                     address:
@@ -998,6 +1030,12 @@ spec:
                     id:
                       description: 'Identifier of the replica, unique within the volume
                         and never reused: r0, r1, …'
+                      type: string
+                    keyID:
+                      description: |-
+                        ID of the key that the extent needs, or none if it is not encrypted. Absent until the replica
+                        has reported it, and without spec.encryptionAtRest.
+                      maxLength: 64
                       type: string
                     leaving:
                       description: |-
@@ -1090,6 +1128,31 @@ spec:
                 required:
                 - snapshot
                 - uid
+                type: object
+              savings:
+                description: Space that compression and deduplication save on each
+                  replica. Absent while there is no data.
+                properties:
+                  compressionBytes:
+                    description: Bytes of that data that compression saves.
+                    format: int64
+                    type: integer
+                  dataBytes:
+                    description: Size of the records that have data, in bytes.
+                    format: int64
+                    type: integer
+                  deduplicationBytes:
+                    description: Bytes that deduplication saves, in the volume and
+                      its snapshots.
+                    format: int64
+                    type: integer
+                  tableFull:
+                    description: Whether the deduplication table has reached its limit.
+                      It then takes no new records.
+                    type: boolean
+                required:
+                - compressionBytes
+                - dataBytes
                 type: object
               scrubbed:
                 description: When the last scrub ended that the volume was woken for.
@@ -1246,6 +1309,10 @@ spec:
                   pod:
                     description: Name of the target's pod.
                     type: string
+                  tls:
+                    description: Whether the target accepts TLS from nodes. Those
+                      of v0.2.0 and earlier do not.
+                    type: boolean
                   writers:
                     description: |-
                       IDs of the entries of spec.writers whose hosts may be connected, with the same promise as

@@ -56,6 +56,17 @@ groups:
       summary: 'Hosts cannot reconnect to {{ $labels.claim }} after the next restart of its target (volume {{ $labels.volume }}).'
       runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskvolumeunreachable
 
+  - alert: CaskDiskKeyMissing
+    expr: |
+      max by (volume) (cask_volume_problem{condition="EncryptedAtRest", reason=~"KeyMissing|SecretMissing|SecretUnusable"})
+      * on (volume) group_left (namespace, claim) cask:volume_claim:info
+      > 0
+    keep_firing_for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Replicas of {{ $labels.claim }} cannot open their data after a restart (volume {{ $labels.volume }}).'
+      runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdiskkeymissing
+
   - alert: CaskShareNotReady
     expr: |
       max by (volume) (cask_volume_problem{condition="ShareReady"})

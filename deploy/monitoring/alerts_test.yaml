@@ -100,7 +100,17 @@ tests:
   - {series: 'cask_volume_problem{volume="pvc-2", condition="Whole", reason="RollingBack"}', values: '1x30'}
   - {series: 'cask_volume_problem{volume="pvc-1", condition="ShareReady", reason="ShareStarting"}', values: '1 stale'}
   - {series: 'cask_volume_problem{volume="pvc-2", condition="ShareReady", reason="Unschedulable"}', values: '1x30'}
+  - {series: 'cask_volume_problem{volume="pvc-1", condition="EncryptedAtRest", reason="KeyMissing"}', values: '1x5 stale'}
+  - {series: 'cask_volume_problem{volume="pvc-2", condition="EncryptedAtRest", reason="KeyChanges"}', values: '1x30'}
   alert_rule_test:
+  - eval_time: 2m
+    alertname: CaskDiskKeyMissing
+    exp_alerts:
+    - exp_labels: {severity: critical, volume: pvc-1, namespace: shop, claim: shop/data}
+      exp_annotations:
+        summary: Replicas of shop/data cannot open their data after a restart (volume pvc-1).
+        runbook_url: https://github.com/cask-storage/cask/blob/HEAD/docs/alerts.md#caskdiskkeymissing
+  - {eval_time: 10m, alertname: CaskDiskKeyMissing, exp_alerts: []}
   - {eval_time: 4m, alertname: CaskShareNotReady, exp_alerts: []}
   - eval_time: 5m
     alertname: CaskShareNotReady

@@ -238,6 +238,7 @@ func codeOf(err error) replication.Code {
 		err  error
 		code replication.Code
 	}{
+		{store.ErrKey, replication.ErrKey},
 		{ErrMissing, replication.ErrMissing},
 		{errForeign, replication.ErrForeign},
 		{store.ErrFormat, replication.ErrForeign},

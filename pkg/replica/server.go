@@ -43,6 +43,7 @@ type Server struct {
 
 	waiting atomic.Int64 // messages that no worker has taken yet
 	scrubs  scrubRequest
+	reports reportRequest
 
 	conns *accept.Group[*conn]
 	last  ConnID // given in Group.Open, one at a time
@@ -231,7 +232,7 @@ func (s *Server) read(id ConnID, c *peer.Conn, in, out *queue) error {
 		}
 		if m.Type == replication.Ping && s.core.Current(id) && s.core.Err() == nil {
 			// A lease must not wait for a slow transaction group.
-			out.put(replication.Message{Type: replication.Pong, ID: m.ID, Flags: s.scrubs.answer(m.Flags)})
+			out.put(replication.Message{Type: replication.Pong, ID: m.ID, Flags: s.scrubs.answer(m.Flags), Bufs: s.answerReport(m.Flags)})
 			continue
 		}
 		in.put(m)

@@ -152,10 +152,11 @@ const (
 	ErrTurn            // the replica's host rebuilds enough others
 	ErrNoSnapshot      // the snapshot is not there
 	ErrPeer            // another replica cannot be reached
+	ErrKey             // the extent is encrypted, and the replica lacks its key
 )
 
 var codeNames = [...]string{"OK", "BadRequest", "MediumError", "NoSpace", "IOError", "TailGone", "ExtentMissing",
-	"ExtentTruncated", "ForeignExtent", "CorruptRecord", "ExtentInUse", "WaitsForTurn", "NoSuchSnapshot", "PeerUnreachable"}
+	"ExtentTruncated", "ForeignExtent", "CorruptRecord", "ExtentInUse", "WaitsForTurn", "NoSuchSnapshot", "PeerUnreachable", "KeyMissing"}
 
 // String is the code as a CamelCase reason.
 func (c Code) String() string {
@@ -206,6 +207,10 @@ const FlagStable = 1
 // FlagScrub in a Ping: scrub, unless a scrub has ended lately. In the Pong: one has, and what it
 // found is repaired. Releases up to v0.2.0 neither set nor read it.
 const FlagScrub = 1
+
+// FlagReport in a Ping: send a store.Report, as JSON in the data of this or a later Pong. Releases
+// up to v0.2.0 neither set nor read it.
+const FlagReport = 2
 
 // FlagUrgent in a Turn: I/O waits for this rebuild.
 const FlagUrgent = 1

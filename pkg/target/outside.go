@@ -28,7 +28,9 @@ type Status struct {
 	Replicas []ReplicaStatus
 	Verified *Verification // the last one since the target started, nil: none
 	Repaired *RepairResult // likewise
-	Scrubbed bool          // all voters have done the scrub that Settings.Scrub asks for
+	// Stores has what each replica has reported last. Read only.
+	Stores   map[quorum.ReplicaID]store.Report
+	Scrubbed bool // all voters have done the scrub that Settings.Scrub asks for
 }
 
 // ReasonRecordRefused is the Reason of a target that does not go by the

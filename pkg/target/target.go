@@ -87,6 +87,7 @@ type Target struct {
 	reported Status
 	exposure exposure // by the loop
 	scrub    scrubRequest
+	stores   storeReports
 	stopErr  error       // by the loop
 	armed    volume.Time // by the loop
 	calls    sync.WaitGroup
@@ -259,6 +260,9 @@ func (t *Target) perform() (worked bool) {
 				a.Msg.Text = src.addr
 			}
 			t.scrub.mark(&a.Msg)
+			if a.Msg.Type == replication.Ping {
+				a.Msg.Flags |= t.stores.flags(t.now(), a.To)
+			}
 			if l := t.links[a.To]; l != nil {
 				l.send(a.Conn, a.Msg)
 			}
@@ -310,6 +314,7 @@ func (t *Target) publish() {
 	s := statusOf(core)
 	s.Verified = t.verification(core.Verified)
 	s.Scrubbed = t.scrub.ended(core.Replicas)
+	s.Stores = t.stores.last
 	s.Repaired = t.repairResult(core.Repaired)
 	s.Exposed = t.exposure.observe(t.now(), core.Exposed)
 	t.mu.Lock()
@@ -366,7 +371,11 @@ func (t *Target) reportOne(ctx context.Context, s Status) {
 func (t *Target) received(id quorum.ReplicaID, conn uint64, m replication.Message) {
 	t.enqueue(func() {
 		t.scrub.hear(id, m.Type, m.Flags)
-		t.core.Receive(t.now(), id, conn, m)
+		now := t.now()
+		if m.Type == replication.Pong && len(m.Bufs) == 1 {
+			t.stores.hear(now, id, m.Bufs[0])
+		}
+		t.core.Receive(now, id, conn, m)
 	}, m.Type != replication.Pong)
 }
 

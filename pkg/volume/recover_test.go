@@ -25,6 +25,7 @@ func TestLastResort(t *testing.T) {
 		"its disk gone": {&peer{id: "r2", state: failed, reason: replication.ErrMissing}, true},
 		"its disk full": {&peer{id: "r2", state: failed, reason: replication.ErrNoSpace}, false},
 		"in use":        {&peer{id: "r2", state: failed, reason: replication.ErrBusy}, false},
+		"without a key": {&peer{id: "r2", state: failed, reason: replication.ErrKey}, false},
 		"another one":   {&peer{id: "r2", state: heard, st: suspect}, true},
 		"rebuilding":    {&peer{id: "r2", state: heard, st: rebuilding}, true},
 	} {

@@ -166,8 +166,9 @@ func (v *testVolume) checkLeaks(ps ...*replicaProcess) {
 	zdb := v.findZdb()
 	var all errgroup.Group
 	for _, p := range ps {
+		extent := p.decryptExtent()
 		all.Go(func() error {
-			out, err := runZdb(zdb, p.extentPath(), "-b", "cask")
+			out, err := runZdb(zdb, extent, "-b", "cask")
 			if err == nil && !bytes.Contains(out, []byte("No leaks")) {
 				err = fmt.Errorf("zdb finds leaks in replica %v:\n%s", p, out)
 			}

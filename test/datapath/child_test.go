@@ -30,6 +30,15 @@ type childConfig struct {
 	replica.Identity
 	Dir, Listen, Compression string
 	Record                   uint32
+	extentKind
+}
+
+func (c childConfig) buildOptions(path string, size uint64) dmu.Options {
+	o := dmu.Options{Path: path, Size: size, BlockSize: c.Record, Compression: c.Compression, Deduplicate: c.Deduplicated}
+	if c.Encrypted {
+		o.Keys = diskKeys()
+	}
+	return o
 }
 
 // runChild serves a replica as cask-replica does. On file descriptor 3 it also lets the test
@@ -44,9 +53,9 @@ func runChild(config string) error {
 	in := &Inspector{}
 	cfg, err := replicad.Config{
 		Identity: c.Identity, PoolDir: c.Dir, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("process", c.Volume+"/"+c.Replica),
-		OpenStore: func(path string) (store.Store, error) { return in.keepStore(dmu.Open(dmu.Options{Path: path})) },
+		OpenStore: func(path string) (store.Store, error) { return in.keepStore(dmu.Open(c.buildOptions(path, 0))) },
 		CreateStore: func(path string, size uint64) (store.Store, error) {
-			return in.keepStore(dmu.Create(dmu.Options{Path: path, Size: size, BlockSize: c.Record, Compression: c.Compression}))
+			return in.keepStore(dmu.Create(c.buildOptions(path, size)))
 		},
 	}.Core(ctx)
 	if err != nil {

@@ -3,14 +3,13 @@
 package datapath
 
 import (
-	"bytes"
 	"errors"
 	"os"
-	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cask-storage/cask/internal/pool/blockdev/blockdevtest"
 	"github.com/cask-storage/cask/pkg/block"
 )
 
@@ -113,7 +112,7 @@ func (v *testVolume) corruptRecord(victims ...*replicaProcess) {
 	data := make([]byte, sectorSize)
 	fillSector(data, content, sector)
 	for _, p := range victims {
-		n, err := corruptCopies(p.extentPath(), data[200:232])
+		n, err := corruptCopies(p.extentPath(), blockdevtest.FindInFile(v.t, p.decryptExtent(), data[200:232]))
 		v.must(err)
 		v.note("%v: corrupt %d copies of %v in record %v", p, n, content, v.findRecord(sector))
 		v.damage[v.findRecord(sector)] |= p.bit
@@ -122,23 +121,17 @@ func (v *testVolume) corruptRecord(victims ...*replicaProcess) {
 	v.awaitSync()
 }
 
-// corruptCopies changes each place of a file that has these bytes, and returns their number.
-func corruptCopies(path string, pattern []byte) (n int, err error) {
+// corruptCopies changes some bytes at each offset of a file, and returns the number of offsets.
+func corruptCopies(path string, offsets []int64) (n int, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
 	}
-	err = visitData(f, func(p []byte, off int64) error {
-		for at := bytes.Index(p, pattern); at >= 0; at = bytes.Index(p, pattern) {
-			slices.Reverse(p[at : at+len(pattern)])
-			if _, err := f.WriteAt(p[at:at+len(pattern)], off+int64(at)); err != nil {
-				return err
-			}
-			n++
-		}
-		return nil
-	})
-	return n, errors.Join(err, f.Sync(), f.Close())
+	for _, off := range offsets {
+		_, failed := f.WriteAt([]byte("corrupted"), off)
+		err = errors.Join(err, failed)
+	}
+	return len(offsets), errors.Join(err, f.Sync(), f.Close())
 }
 
 // visitData calls visit for each part of a sparse file that is no hole.

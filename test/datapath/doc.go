@@ -4,7 +4,7 @@
 //
 // # A run
 //
-// A seed decides the shape of a volume (replicas, record size, compression, backlog) and its
+// A seed decides the shape of a volume (replicas, record size, compression, backlog, encryption, deduplication) and its
 // steps: writes, trims, zeroes, flushes, reads, snapshots and their deletion, clones, rollbacks
 // (also interrupted ones), growth, bad sectors, repairs of a replica that silently differs, kills
 // of replicas and of the target, outages, replaced disks and new targets. steps_test.go has their

@@ -34,7 +34,7 @@ type indirectBlock struct {
 
 // listIndirectBlocks needs a replica that was stopped, not killed.
 func (v *testVolume) listIndirectBlocks(p *replicaProcess) (all []indirectBlock) {
-	out, err := runZdb(v.findZdb(), p.extentPath(), "-ddddd", "cask/vol", "1")
+	out, err := runZdb(v.findZdb(), p.decryptExtent(), "-ddddd", "cask/vol", "1")
 	v.must(err)
 	f, err := os.Open(p.extentPath())
 	v.must(err)
@@ -116,7 +116,7 @@ func copyWithDamage(from, to string, bad indirectBlock) error {
 
 // readSalvaged opens an extent as cask-replica --replay --accept-loss does.
 func readSalvaged(path string, size uint64) (image, error) {
-	s, err := dmu.Open(dmu.Options{Path: path, NoJournal: true, AcceptLoss: true})
+	s, err := dmu.Open(dmu.Options{Path: path, Keys: diskKeys(), NoJournal: true, AcceptLoss: true})
 	if err != nil {
 		return nil, fmt.Errorf("open with the loss accepted: %w", err)
 	}

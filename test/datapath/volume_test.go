@@ -29,13 +29,18 @@ type shape struct {
 	record      uint64 // bytes
 	compression string
 	backlog     int // operations; a replica that misses more is rebuilt
+	extentKind
 }
 
 func (r *run) chooseShape() shape {
-	return shape{
+	s := shape{
 		replicas: pick(r.rng, 1, 3, 3, 3, 3, 5), record: pick[uint64](r.rng, 4<<10, 8<<10, 8<<10, 16<<10, 64<<10),
 		compression: pick(r.rng, "lz4", "lz4", "lz4", "off", "zstd"), backlog: pick(r.rng, 8, 8, 8, 48),
 	}
+	if s.extentKind = r.chooseExtentKind(); s.Deduplicated {
+		s.record = 64 << 10
+	}
+	return s
 }
 
 // testVolume is a volume with its processes, its host and its shadow copy.
@@ -73,7 +78,7 @@ func (r *run) createVolume(s shape, content image, source *cloneSource) *testVol
 	for i := range s.replicas {
 		id := replica.Identity{Volume: v.name, Replica: fmt.Sprint("r", i)}
 		p := &replicaProcess{run: r, bit: 1 << i, config: childConfig{Identity: id, Dir: filepath.Join(v.dir, id.Replica),
-			Listen: loopback + ":0", Record: uint32(s.record), Compression: s.compression}}
+			Listen: loopback + ":0", Record: uint32(s.record), Compression: s.compression, extentKind: s.extentKind}}
 		r.t.Cleanup(p.cleanUp)
 		v.members = append(v.members, p)
 	}

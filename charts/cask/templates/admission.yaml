@@ -42,7 +42,7 @@ spec:
         variables.replicas.all(r, variables.oldReplicas.all(old, r.id != old.id ||
         {{ include "cask.cel.keeps" (list "r" "old" "['node', 'pool', 'zone', 'address', 'leaving', 'releasing', 'released']") }} &&
         {{ include "cask.cel.keepsOrDrops" (list "r" "old" "['disk', 'reservedBytes']") }}))
-      message: in status.replicas a target may write only state, reason and message
+      message: in status.replicas a target may write only state, reason, message and keyID
       reason: Forbidden
     - expression: >-
         variables.resource != 'volumes' ||

@@ -53,6 +53,7 @@ func (w writer) volume(v *v1alpha1.Volume) {
 		w.growth(v)
 		w.locality(v)
 		w.source(v)
+		w.savings(v)
 	}
 	for _, r := range v.Status.Replicas {
 		w.gauge(descReplica, 1, v.Name, r.ID, r.Node, r.Pool, cmp.Or(r.State, v1alpha1.ReplicaUnknown))

@@ -296,6 +296,7 @@ func (s Settings) Replica(v *v1alpha1.Volume, r v1alpha1.VolumeReplica, sees Sig
 			peerVolume(v),
 		},
 	}
+	addAtRest(&pod, v.Spec.AtRest)
 	d := s.deployment(v, ReplicaName(v.Name, r.ID), labels, pod)
 	d.Spec.MinReadySeconds = 5 // available only when its target has had time to notice
 	return d

@@ -32,7 +32,9 @@ func (c Config) Inspect(ctx context.Context, extent string, view Viewer) inspect
 	})
 	if err != nil {
 		damaged := errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrTruncated) || errors.Is(err, store.ErrNotFound)
-		return inspection.Report{Extent: extent, Error: err.Error(), Damaged: damaged}
+		var missing store.KeyError
+		errors.As(err, &missing)
+		return inspection.Report{Extent: extent, Error: err.Error(), Damaged: damaged, KeyID: missing.ID}
 	}
 	return r
 }
@@ -66,7 +68,7 @@ func fillReport(r *inspection.Report, v store.View, id replica.Identity) error {
 	if err != nil {
 		return err
 	}
-	r.Size, r.RecordSize, r.Mark = v.Size, v.BlockSize, v.Mark
+	r.Size, r.RecordSize, r.Mark, r.KeyID = v.Size, v.BlockSize, v.Mark, v.KeyID
 	r.Promised, r.History, r.HasData, r.Rebuilding = s.Promised, s.History, s.HasData, s.Rebuilding
 	if json.Valid(v.Description) {
 		r.Description, r.Described = v.Description, s.Described

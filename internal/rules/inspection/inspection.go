@@ -10,6 +10,9 @@ import (
 	"github.com/cask-storage/cask/pkg/history"
 )
 
+// KeysVariable is the default of --disk-keys. An older cask-replica ignores it, unlike a flag.
+const KeysVariable = "CASK_DISK_KEYS"
+
 // Report is what an extent has.
 type Report struct {
 	Extent string `json:"extent"` // VOLUME-rN
@@ -17,6 +20,8 @@ type Report struct {
 	// another attempt would fail too.
 	Error   string `json:"error,omitempty"`
 	Damaged bool   `json:"damaged,omitempty"`
+	// KeyID names the key of an encrypted extent. With Error, that key is missing.
+	KeyID string `json:"keyID,omitempty"`
 
 	Size       uint64 `json:"size,omitempty"` // of the store in bytes, with the head of a copy
 	RecordSize uint32 `json:"recordSize,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -221,8 +222,14 @@ func (s *survey) whyStays(v *v1alpha1.Volume) string {
 	return WhyUnsteady(v)
 }
 
-// IsMisplaced reports whether a replica must leave its place in pool: that is evacuated, or the
-// volume moves to another pool. Such a move comes before all others.
+// IsMisplaced reports whether a replica must leave its place in pool: that is evacuated, the
+// volume moves to another pool, or the replica is to be encrypted. Such a move comes before all others.
 func IsMisplaced(v *v1alpha1.Volume, r v1alpha1.VolumeReplica, pool *v1alpha1.StoragePool) bool {
-	return pool.Evacuates(r.Node, r.Disk) || v.Spec.MoveToPool && r.Pool != cmp.Or(v.Spec.Pool, r.Pool)
+	return pool.Evacuates(r.Node, r.Disk) || v.Spec.MoveToPool && r.Pool != cmp.Or(v.Spec.Pool, r.Pool) || awaitsEncryption(v, r)
+}
+
+// awaitsEncryption is false while the volume has no usable key.
+func awaitsEncryption(v *v1alpha1.Volume, r v1alpha1.VolumeReplica) bool {
+	c := meta.FindStatusCondition(v.Status.Conditions, v1alpha1.ConditionEncrypted)
+	return r.KeyID == v1alpha1.KeyIDNone && c != nil && c.Reason == v1alpha1.ReasonEncrypting
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/description"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/quorum"
@@ -101,6 +102,10 @@ func (f *found) readExtent(x Extent, o Options) *candidate {
 		c.leftOut = "--without names it"
 	case x.Damaged, x.Report.Damaged:
 		c.leftOut = strings.TrimSuffix("it is damaged: "+problem, ": ")
+	case x.Report.Error != "" && x.Report.KeyID != "":
+		c.leftOut = "it needs key " + x.Report.KeyID
+		f.block("extent %s is encrypted with key %s; restore the Secret with that key into Cask's namespace, and name it with --key-secret unless it is %s",
+			x.Replica, x.Report.KeyID, v1alpha1.DefaultKeySecret)
 	case problem != "" || x.Report.Extent == "":
 		c.leftOut = "it was not read: " + problem
 		f.block("extent %s was not read, and may have the newest data; try again, or add --without %s@%s", x.Replica, x.Name(), x.Node)

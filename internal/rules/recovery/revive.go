@@ -72,7 +72,7 @@ func (p *planner) findLost(plan *Volume) (lost []string) {
 
 func (p *planner) whyLost(volume string, r v1alpha1.VolumeReplica) string {
 	i := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == r.Node })
-	passing := r.Reason == replication.ErrNoSpace.String() || r.Reason == replication.ErrBusy.String()
+	passing := slices.Contains([]string{replication.ErrNoSpace.String(), replication.ErrBusy.String(), replication.ErrKey.String()}, r.Reason)
 	switch {
 	case p.leavesOut(volume+"-"+r.ID, r.Node):
 		return "--without names it"

@@ -116,6 +116,7 @@ func (f *found) buildObject() *v1alpha1.Volume {
 		if size := toQuantity(max(c.Report.Size, head) - head); size.Cmp(v.Spec.Size) > 0 {
 			v.Spec.Size = size
 		}
+		v.Spec.EncryptionAtRest = v.Spec.EncryptionAtRest || c.Report.KeyID != ""
 	}
 	if v.PinnedNode() != "" {
 		v.Spec.PreferredNode = f.best.Node

@@ -59,7 +59,7 @@ var parameters = slices.Concat([]parameter{
 	{"growAt", true, setGrowAt},
 	{"growBy", true, setGrowBy},
 	{"growTo", true, setGrowTo},
-}, limitParameters, shareParameters)
+}, atRestParameters, limitParameters, shareParameters)
 
 // Defaults are the settings of a volume whose classes set nothing.
 func Defaults() v1alpha1.VolumeSpec {
@@ -145,7 +145,7 @@ func check(s *spec) error {
 	if s.MinVoters != nil && *s.MinVoters > s.Replicas {
 		return fmt.Errorf("parameter minVoters (%d) must not exceed replicas (%d)", *s.MinVoters, s.Replicas)
 	}
-	return cmp.Or(checkGrowth(s), checkLocality(s))
+	return cmp.Or(checkGrowth(s), checkLocality(s), checkAtRest(s))
 }
 
 // NodesAuthenticate reports whether nodes must prove that they have the keys of a new

@@ -20,6 +20,7 @@ import (
 //	parameter     means the same                        refused, with the right form
 //	numbers       3, " 3 "                              three, 3.5, 0
 //	words         quorum, Quorum, QUORUM                most
+//	booleans      true, True, on, yes                   1, enabled
 //	recordSize    8Ki, 8k, 8K, 8KB, 8KiB, "8 Ki", 8192  12k, 8M
 //	replaceAfter  30m, 30M, "30 m"                      30, 1d
 //	sleepAfter    never, Never, off                     0, 5s, false

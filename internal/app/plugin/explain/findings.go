@@ -25,7 +25,7 @@ func Findings(f *Facts) []Finding {
 	var all []Finding
 	for _, rule := range []func(*Facts) []Finding{
 		claimFindings, binFindings, deletionFindings, objectFindings, placementFindings, sleepFindings, servingFindings,
-		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, attachmentFindings,
+		replicaFindings, drainFindings, settledFindings, exposedFindings, uncleanFindings, damageFindings, differFindings, secretFindings, peerFindings, encryptionFindings, attachmentFindings,
 		shareFindings, hostFindings, uploadFindings, proofFindings,
 		rollbackFindings, sourceFindings,
 		replicationFindings,

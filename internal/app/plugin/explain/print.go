@@ -99,6 +99,9 @@ func (p *printer) headline(f *Facts) {
 	if s := v.Status.Source; s != nil && !s.Copied {
 		p.line("  %s", reads(s))
 	}
+	if v.Status.Savings != nil {
+		p.line("  %s", describeSavings(v))
+	}
 	if text := describeSleep(f); text != "" && !f.deleting() {
 		p.line("  %s", text)
 	}

@@ -86,6 +86,7 @@ func (j *Job) runPod(ctx context.Context, ioc *appsv1.DaemonSet, node string, ex
 	if err != nil {
 		return nil, err
 	}
+	mountKeys(&pod.Spec, append([]string{v1alpha1.DefaultKeySecret}, j.KeySecrets...))
 	if err := j.Client.Create(ctx, pod); err != nil {
 		return nil, err
 	}
@@ -174,4 +175,17 @@ func buildPod(ioc *appsv1.DaemonSet, node string, extents []*recovery.Extent) (*
 			},
 		},
 	}, nil
+}
+
+// mountKeys gives the pod those of the Secrets that exist.
+func mountKeys(pod *corev1.PodSpec, secrets []string) {
+	c := &pod.Containers[0]
+	var paths []string
+	for i, secret := range secrets {
+		name := fmt.Sprint("keys-", i)
+		paths = append(paths, "/"+name)
+		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, Optional: new(true)}}})
+	}
+	c.Env = append(c.Env, corev1.EnvVar{Name: inspection.KeysVariable, Value: strings.Join(paths, ":")})
 }

@@ -51,6 +51,8 @@ type Job struct {
 	// Logs returns the output of a pod that has ended.
 	Logs   func(ctx context.Context, pod *corev1.Pod) ([]byte, error)
 	System string // namespace of Cask's pods
+	// KeySecrets have the keys of encrypted extents, besides the default Secret.
+	KeySecrets []string
 	recovery.Options
 
 	Yes    bool // nothing is asked

@@ -38,6 +38,7 @@ func unlockExtent(o Options) (*lockedExtent, error) {
 		return nil, err
 	}
 	x := &lockedExtent{medium: m, path: C.CString(o.Path)}
+	C.cask_locked(x.path, C.int(m.Fd()))
 	if err := x.findDataKey(o); err != nil {
 		return nil, errors.Join(err, x.Close())
 	}
@@ -107,6 +108,7 @@ func (x *lockedExtent) Flush() error { return classifyErrno(C.cask_raw_flush(x.p
 
 func (x *lockedExtent) Close() error {
 	err := x.useDataKey(nil)
+	C.cask_locked(x.path, -1)
 	C.free(unsafe.Pointer(x.path))
 	return errors.Join(err, x.medium.Close())
 }

@@ -22,7 +22,7 @@ import (
 var shippedTests = []any{
 	TestAgedExtent, TestCompression, TestIdleGivesMemoryBack, TestMemoryBound, TestMemoryOfGrownVolume, TestMemoryOfLargestVolume,
 	TestBackEndKilled, TestVhostConformance, TestConformanceOfOtherBlockSizes, TestKill9, TestMix, TestSpoiled, TestUnreadableSector,
-	TestEncryptedConformance,
+	TestEncryptedConformance, TestScrubNamesAllRecordsOfSharedBlock,
 }
 
 func TestMain(m *testing.M) {

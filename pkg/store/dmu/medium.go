@@ -18,6 +18,8 @@ type medium interface {
 	size() (uint64, error)
 	// refreshSize picks up a new size of the extent.
 	refreshSize() error
+	// Fd has the lock.
+	Fd() uintptr
 	Close() error
 }
 

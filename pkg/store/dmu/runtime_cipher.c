@@ -15,12 +15,22 @@
 
 struct cipher {
 	EVP_CIPHER_CTX *keyed[2];	/* by IO_READ and IO_WRITE; only copied */
+	int holders;			/* besides its creator; atomic */
 };
 
-void
-cipher_destroy(cipher_t *c)
+cipher_t *
+cipher_hold(cipher_t *c)
 {
-	if (c == NULL)
+	if (c != NULL)
+		(void) __atomic_add_fetch(&c->holders, 1, __ATOMIC_RELAXED);
+	return (c);
+}
+
+void
+cipher_release(cipher_t *c)
+{
+	if (c == NULL ||
+	    __atomic_fetch_sub(&c->holders, 1, __ATOMIC_ACQ_REL) > 0)
 		return;
 	EVP_CIPHER_CTX_free(c->keyed[IO_READ]);
 	EVP_CIPHER_CTX_free(c->keyed[IO_WRITE]);
@@ -40,7 +50,7 @@ cipher_create(const unsigned char *key)
 		    NULL, kind == IO_WRITE, NULL);
 	}
 	if (!ok)
-		cipher_destroy(c);
+		cipher_release(c);
 	return (ok ? c : NULL);
 }
 

@@ -18,6 +18,7 @@ typedef struct path {
 	int direct;		/* O_DIRECT when it was opened last */
 	int fd;			/* -1 while it is closed; atomic */
 	cask_vhost *vhost;	/* not NULL: the path is only a name */
+	int locked;		/* the descriptor that has the lock, or -1 */
 	cipher_t *cipher;	/* not NULL: the file is encrypted */
 } path_t;
 
@@ -35,7 +36,7 @@ path_of(const char *name)
 		p = calloc(1, sizeof (*p));
 		VERIFY3P(p, !=, NULL);
 		p->name = strdup(name);
-		p->fd = -1;
+		p->fd = p->locked = -1;
 		p->next = paths;
 		paths = p;
 	}
@@ -49,12 +50,19 @@ cask_vhost_name(const char *path, cask_vhost *v)
 	path_of(path)->vhost = v;
 }
 
+void
+cask_locked(const char *path, int fd)
+{
+	path_of(path)->locked = fd;
+	file_forget_errors(path);
+}
+
 int
 cask_use_key(const char *path, const void *key)
 {
 	path_t *p = path_of(path);
 
-	cipher_destroy(p->cipher);
+	cipher_release(p->cipher);
 	p->cipher = key == NULL ? NULL : cipher_create(key);
 	return (key != NULL && p->cipher == NULL ? EINVAL : 0);
 }
@@ -146,7 +154,7 @@ extent_open(extent_t *x, const char *path, int writable)
 {
 	x->path = path_of(path);
 	x->vhost = x->path->vhost;
-	x->cipher = x->path->cipher;
+	x->cipher = cipher_hold(x->path->cipher);
 	x->fd = -1;
 	int e = x->vhost != NULL ? 0 : open_file(x, path, writable);
 	x->path->direct = x->direct;
@@ -160,6 +168,7 @@ extent_close(extent_t *x)
 	__atomic_store_n(&x->path->fd, -1, __ATOMIC_RELEASE);
 	if (x->fd >= 0)
 		(void) close(x->fd);
+	cipher_release(x->cipher);
 }
 
 static int
@@ -228,13 +237,11 @@ file_size(const char *path, uint64_t *size)
 static int
 transfer(const char *path, io_kind_t kind, struct iovec part, uint64_t off)
 {
-	io_t io = { .kind = kind, .fd = -1, .vhost = path_of(path)->vhost,
+	path_t *p = path_of(path);
+	io_t io = { .kind = kind, .fd = p->locked, .vhost = p->vhost,
 	    .off = off, .len = part.iov_len, .iov = &part, .parts = 1 };
-	int how = O_CLOEXEC | (kind == IO_READ ? O_RDONLY : O_WRONLY);
 
-	if (io.vhost == NULL && (io.fd = open64(path, how)) < 0)
-		return (errno);
-	if (io.fd >= 0 && kind == IO_READ)	/* ask the disk */
+	if (io.vhost == NULL && kind == IO_READ)	/* ask the disk */
 		(void) posix_fadvise(io.fd, off, io.len, POSIX_FADV_DONTNEED);
 	int e = fault_sector(&io);
 	while (e == 0 && part.iov_len > 0) {
@@ -247,8 +254,6 @@ transfer(const char *path, io_kind_t kind, struct iovec part, uint64_t off)
 		part.iov_len -= n;
 		io.off += n;
 	}
-	if (io.fd >= 0)
-		(void) close(io.fd);
 	return (e);
 }
 
@@ -268,15 +273,10 @@ int
 cask_raw_flush(const char *path)
 {
 	path_t *p = path_of(path);
-	io_t io = { .kind = IO_FLUSH, .fd = -1, .vhost = p->vhost };
+	io_t io = { .kind = IO_FLUSH, .fd = p->locked, .vhost = p->vhost };
 
-	if (io.vhost == NULL &&
-	    (io.fd = open64(path, O_CLOEXEC | O_WRONLY)) < 0)
-		return (errno);
-	int e = flushed(p, &io, io_now(&io));
-	if (io.fd >= 0)
-		(void) close(io.fd);
-	return (e);
+	(void) flushed(p, &io, io_now(&io));
+	return (first_error(p, IO_FLUSH));
 }
 
 int

@@ -100,7 +100,9 @@ typedef struct io {
 
 /* runtime_cipher.c: key has 64 bytes. Returns NULL after a failure. */
 cipher_t *cipher_create(const unsigned char *key);
-void cipher_destroy(cipher_t *c);
+/* It lives until its creator and all holders have released it. c may be NULL. */
+cipher_t *cipher_hold(cipher_t *c);
+void cipher_release(cipher_t *c);
 /*
  * The request that the file gets for io, which it then ends: io itself without
  * a cipher. With one, each part is whole sectors of EXTENT_ALIGN bytes.
@@ -199,7 +201,7 @@ void io_submit(io_t *io);
 typedef struct {
 	int fd;
 	cask_vhost *vhost;	/* not NULL: in place of fd */
-	const cipher_t *cipher;
+	cipher_t *cipher;
 	int direct;		/* O_DIRECT */
 	uint64_t size;		/* of the file when ZFS opened it last */
 	struct path *path;	/* where failures are remembered */

@@ -8,7 +8,11 @@
 #include <sys/fm/fs/zfs.h>
 #include <sys/zio.h>
 
-#define	UNREADABLE_MAX	4096	/* 128 KiB; more are counted, not listed */
+/*
+ * More are counted, not listed. One deduplicated block can be so many. It takes
+ * 8 MiB when it is full.
+ */
+#define	UNREADABLE_MAX	(256 << 10)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static unreadable_t blocks[UNREADABLE_MAX];
@@ -70,12 +74,21 @@ unreadable_forget(spa_t *spa)
 	(void) pthread_mutex_unlock(&lock);
 }
 
+/* Such a read may be the comparison for a write, whose place it then names. */
+static int
+is_comparison(const zio_t *zio)
+{
+	return (zio != NULL && (zio->io_flags & ZIO_FLAG_SPECULATIVE) &&
+	    zio->io_bp != NULL && BP_GET_DEDUP(zio->io_bp));
+}
+
 int
 zfs_ereport_post(const char *clazz, spa_t *spa, vdev_t *vd,
     const zbookmark_phys_t *zb, zio_t *zio, uint64_t state)
 {
-	(void) vd, (void) zio, (void) state;
-	if (strcmp(clazz, FM_EREPORT_ZFS_DATA) == 0 && zb != NULL)
+	(void) vd, (void) state;
+	if (strcmp(clazz, FM_EREPORT_ZFS_DATA) == 0 && zb != NULL &&
+	    !is_comparison(zio))
 		add(spa, zb);
 	/* while a pool is opened, nothing else tells that it is suspended */
 	if (strcmp(clazz, FM_EREPORT_ZFS_IO_FAILURE) == 0)

@@ -49,6 +49,8 @@ tune_memory(void)
 	set_tunable("zfs_arc_evict_threads", 1);
 	/* an eighth of the ARC, which holds indirect blocks at half the size */
 	set_tunable("dbuf_cache_shift", 3);
+	/* each deduplicated block that a TXG frees takes memory until its end */
+	set_tunable("zfs_max_async_dedup_frees", 25000);
 	/* a scrub reads blocks as it finds them: sorting them takes memory */
 	set_tunable("zfs_scan_legacy", 1);
 }

@@ -26,7 +26,9 @@ cask_savings(cask_vol *v, cask_saved *out)
 		ddt_get_dedup_stats(v->spa, &table);
 		out->deduplicated = table.dds_ref_dsize -
 		    MIN(table.dds_ref_dsize, table.dds_dsize);
-		out->table_full = ddt_get_ddt_dsize(v->spa) >
-		    v->spa->spa_dedup_table_quota;
+		uint64_t size;	/* a TXG that ends makes it unknown */
+		while ((size = ddt_get_ddt_dsize(v->spa)) == ~0ULL)
+			;
+		out->table_full = size > v->spa->spa_dedup_table_quota;
 	}
 }

@@ -56,9 +56,6 @@ func (s *Store) Rotten() (out block.Set, others uint64, err error) {
 	pairs := make([]C.uint64_t, 2*maxFound)
 	var n, more C.uint64_t
 	C.cask_found(s.vol, &pairs[0], maxFound, &n, &more)
-	if n > 0 && s.deduplicates() {
-		C.cask_give_back(s.vol) // ZFS would compare a repair with its cached copy, and keep the damaged block
-	}
 	es := make([]block.Extent, n)
 	for i := range es {
 		es[i] = block.Extent{Off: uint64(pairs[2*i]), Len: uint64(pairs[2*i+1])}

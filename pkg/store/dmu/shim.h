@@ -92,7 +92,16 @@ int cask_direct(const char *path);
  */
 int cask_use_key(const char *path, const void *key);
 
-/* The extent as it is on the disk, past the cipher and the pool. */
+/*
+ * fd has the lock on the extent; -1: nothing has it any more. Labels and raw
+ * I/O use it, because another file may get the path. Earlier errors do not count.
+ */
+void cask_locked(const char *path, int fd);
+
+/*
+ * The extent as it is on the disk, past the cipher and the pool. After a failed
+ * flush all later ones fail.
+ */
 int cask_raw_read(const char *path, void *buf, size_t len, uint64_t off);
 int cask_raw_write(const char *path, void *buf, size_t len, uint64_t off);
 int cask_raw_flush(const char *path);

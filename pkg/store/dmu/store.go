@@ -6,7 +6,7 @@ package dmu
 #cgo CFLAGS: -O2 -g -Wall -D_GNU_SOURCE -D_LARGEFILE64_SOURCE -D_REENTRANT
 #cgo CFLAGS: -isystem /usr/include/zfs/include -isystem /usr/include/zfs/lib/libspl/include
 #cgo CFLAGS: -isystem /usr/include/zfs/lib/libspl/include/os/linux -isystem /usr/include/zfs/include/os/linux/zfs
-#cgo LDFLAGS: -Wl,--allow-multiple-definition -Wl,--wrap=space_map_alloc -ljemalloc
+#cgo LDFLAGS: -Wl,--allow-multiple-definition -Wl,--wrap=space_map_alloc -Wl,--wrap=arc_read -ljemalloc
 #include "shim.h"
 
 #cgo noescape cask_read

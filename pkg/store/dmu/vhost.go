@@ -133,6 +133,8 @@ func (v *vhost) refreshSize() error {
 	return v.err
 }
 
+func (v *vhost) Fd() uintptr { return v.lock.Fd() }
+
 func (v *vhost) Close() error {
 	v.stop()
 	v.running.Wait()

@@ -15,6 +15,7 @@ type Disk interface {
 	// ReadHeader fills b, which has Size bytes, from header 0 or 1.
 	ReadHeader(i int, b []byte) error
 	WriteHeader(i int, b []byte) error
+	// Flush always fails after a failure: a cache may have headers that the disk lacks.
 	Flush() error
 }
 
@@ -96,8 +97,10 @@ func Wrap(d Disk, u Unlocked, ring diskkey.Ring) error {
 	var order []int
 	for i, o := range openHeaders(d, ring) {
 		switch {
-		case o.err != nil || !slices.Equal(o.DataKey, u.DataKey):
+		case o.err != nil:
 			order = slices.Insert(order, 0, i)
+		case !slices.Equal(o.DataKey, u.DataKey):
+			return fmt.Errorf("header %d is that of other data: %w", i, store.ErrFormat)
 		case o.KeyID != ring[0].ID():
 			order = append(order, i)
 		}

@@ -46,6 +46,8 @@ var shareWrites = []write{
 	{"target of a", "update Volume/a status", `{status: {share: {clients: [d]}}}`, "status.share"},
 	{"target of a", "update Volume/a status", `[{op: add, path: /status/conditions/-,
 value: {type: ShareReady, status: "True", reason: R, message: "", lastTransitionTime: "2026-01-01T00:00:00Z"}}]`, "the conditions of the operator"},
+	{"target of a", "update Volume/a status", `[{op: add, path: /status/conditions/-,
+value: {type: EncryptedAtRest, status: "True", reason: R, message: "", lastTransitionTime: "2026-01-01T00:00:00Z"}}]`, "the conditions of the operator"},
 
 	{"operator", "create", sharePV("a-share", confinedNamespace, "Retain", shareDisk), allowed},
 	{"operator", "create", shareClaim(confinedNamespace, "a-share", "a-share"), allowed},

@@ -181,6 +181,7 @@ var operatorWrites = []write{
 	{"operator", "create", `{` + newSecret + `a-auth}}`, allowed},
 	{"operator", "create", `{` + newSecret + `a-reader}}`, allowed},
 	{"operator", "create", `{` + newSecret + `cask-backup-key}}`, allowed},
+	{"operator", "create", `{` + newSecret + `cask-disk-key}}`, allowed},
 	{"operator", "update Secret/a-peers", `{stringData: {a: b}}`, allowed},
 
 	{"operator", "create", `{apiVersion: v1, kind: Node, metadata: {name: new}}`, "only the empty placeholder"},

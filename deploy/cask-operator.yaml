@@ -5127,7 +5127,7 @@ spec:
     name: oldReplicas
   - expression: '[''Placed'', ''PodsReady'', ''SecretReady'', ''PeersAuthenticated'',
       ''Updated'', ''Deleting'', ''Drainable'', ''Restored'', ''ExtentsListed'', ''Reachable'',
-      ''Growable'', ''ShareReady'']'
+      ''Growable'', ''ShareReady'', ''EncryptedAtRest'']'
     name: operatorConditions
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -5809,10 +5809,11 @@ spec:
   validations:
   - expression: '(request.operation == ''UPDATE'' || object.type == ''Opaque'') &&
       object.metadata.name.matches(request.userInfo.username in [''system:serviceaccount:cask-system:cask-operator'']
-      ? ''-(auth|peers|reader)$|^cask-backup-key$'' : ''^cask-node-key$'')'
-    message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader
-      and cask-backup-key, and the CSI controller only cask-node-key, all of type
-      Opaque
+      ? ''-(auth|peers|reader)$|^cask-(backup|disk)-key$'' : ''^cask-node-key$'')
+      && (request.operation == ''CREATE'' || object.metadata.name != ''cask-disk-key'')'
+    message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader,
+      cask-backup-key and a new cask-disk-key, and the CSI controller only cask-node-key,
+      all of type Opaque
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/sys/diskkey"
+	"github.com/cask-storage/cask/pkg/replication"
 )
 
 // Replicas encrypt their extents and change their keys themselves. The operator creates the
@@ -68,13 +69,24 @@ func (g gatherer) proposeDiskKey(ctx context.Context, s *State) error {
 		return err
 	}
 	for i := range all.Items {
-		if v := &all.Items[i]; v.Spec.KeySecret() == v1alpha1.DefaultKeySecret && slices.ContainsFunc(v.Status.Replicas, isEncrypted) {
+		if v := &all.Items[i]; v.Spec.KeySecret() == v1alpha1.DefaultKeySecret && mayHaveEncryptedExtents(v) {
 			return nil
 		}
 	}
 	s.diskKeys.fresh = diskkey.Generate()
 	return nil
 }
+
+func mayHaveEncryptedExtents(v *v1alpha1.Volume) bool {
+	_, recovering := v.Annotations[v1alpha1.AnnotationRecovering]
+	adopted := meta.IsStatusConditionTrue(v.Status.Conditions, v1alpha1.ConditionRestored)
+	return recovering || v.AwaitsSearch() || slices.ContainsFunc(v.Status.Replicas, func(r v1alpha1.VolumeReplica) bool {
+		return isEncrypted(r) || isLockedOut(r) || adopted && r.KeyID == ""
+	})
+}
+
+// isLockedOut reports whether a replica has failed to open its extent. It cannot report its key then.
+func isLockedOut(r v1alpha1.VolumeReplica) bool { return r.Reason == replication.ErrKey.String() }
 
 func isEncrypted(r v1alpha1.VolumeReplica) bool {
 	return r.KeyID != "" && r.KeyID != v1alpha1.KeyIDNone
@@ -116,14 +128,18 @@ func (k diskKeys) judge(secret string, replicas []v1alpha1.VolumeReplica) (reaso
 	}
 	var r v1alpha1.VolumeReplica
 	find := func(matches func(v1alpha1.VolumeReplica) bool) bool {
-		i := slices.IndexFunc(replicas, func(r v1alpha1.VolumeReplica) bool { return !r.Released && matches(r) })
+		i := slices.IndexFunc(replicas, func(r v1alpha1.VolumeReplica) bool {
+			return !r.Released && (!r.Releasing || r.KeyID == v1alpha1.KeyIDNone) && matches(r) // plain data counts until it is deleted
+		})
 		r = replicas[max(i, 0)]
 		return i >= 0
 	}
 	switch {
-	case find(func(r v1alpha1.VolumeReplica) bool { return !r.Releasing && k.lacks(r) }):
+	case find(k.lacks):
 		return v1alpha1.ReasonKeyMissing, fmt.Sprintf("replica %s on %s needs key %s, which %s lacks, so it cannot open its data after a restart; add that key as the entry %q",
 			r.ID, r.Node, r.KeyID, secret, diskkey.PreviousPrefix)
+	case find(isLockedOut):
+		return v1alpha1.ReasonKeyMissing, fmt.Sprintf("replica %s on %s has not found its key in %s, and tries again: %s", r.ID, r.Node, secret, r.Message)
 	case find(func(r v1alpha1.VolumeReplica) bool { return r.KeyID == v1alpha1.KeyIDNone }):
 		return v1alpha1.ReasonEncrypting, fmt.Sprintf("replica %s on %s is not encrypted; replicas are replaced one at a time", r.ID, r.Node)
 	case find(func(r v1alpha1.VolumeReplica) bool { return isEncrypted(r) && r.KeyID != k.ids[0] }):

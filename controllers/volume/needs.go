@@ -211,7 +211,7 @@ func (p *pass) findFault() need {
 	falling := p.want.SleepPhase() == v1alpha1.PhaseFallingAsleep
 	for _, c := range p.want.Conditions {
 		harmless := slices.Contains([]string{v1alpha1.ConditionDeleting, v1alpha1.ConditionPrefix, v1alpha1.ConditionGrowable}, c.Type) ||
-			falling && c.Type == v1alpha1.ConditionServing
+			falling && c.Type == v1alpha1.ConditionServing || c.Reason == v1alpha1.ReasonEncrypting // findChange sees its moves
 		if c.Status == metav1.ConditionFalse && !harmless {
 			return needNow("NotHealthy", "condition %s is False", c.Type)
 		}

@@ -190,10 +190,10 @@ func (r *Reconciler) apply(ctx context.Context, v *v1alpha1.Volume, plan Plan) e
 	return r.setFinalizer(ctx, v, *plan.Finalize)
 }
 
-// applyObjects continues after a refused Service: that can last, and the rest does not depend on it.
+// applyObjects continues after a refused Service or disk key: that can last, and the rest does not depend on it.
 func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan Plan) error {
 	r.serviceRefusals.Delete(v.Name)
-	var refused error
+	var refused, keyRefused error
 	for _, o := range plan.Create {
 		if refused != nil && isService(o) {
 			continue
@@ -203,6 +203,8 @@ func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan 
 		case isService(o) && (apierrors.IsForbidden(err) || apierrors.IsInternalError(err)): // a quota, a full range
 			r.serviceRefusals.Store(v.Name, err.Error())
 			refused = fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
+		case o.GetName() == v1alpha1.DefaultKeySecret:
+			keyRefused = fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
 		default:
 			return fmt.Errorf("create %T %s: %w", o, o.GetName(), err)
 		}
@@ -215,7 +217,7 @@ func (r *Reconciler) applyObjects(ctx context.Context, v *v1alpha1.Volume, plan 
 	if err := r.deleteAll(ctx, plan.Delete, metav1.DeletePropagationBackground); err != nil {
 		return err
 	}
-	return errors.Join(r.deleteAll(ctx, plan.stop, metav1.DeletePropagationForeground), refused)
+	return errors.Join(r.deleteAll(ctx, plan.stop, metav1.DeletePropagationForeground), refused, keyRefused)
 }
 
 func (r *Reconciler) deleteAll(ctx context.Context, objects []client.Object, policy metav1.DeletionPropagation) error {

@@ -34,6 +34,7 @@ const (
 	reasonUpdated        = "UpToDate"
 	reasonUpdating       = "Updating"
 	reasonWaitsForTurn   = "WaitsForTurn"
+	reasonWaitsForKey    = "WaitsForKey"
 	reasonUpdatesStopped = "UpdatesPaused"
 )
 
@@ -44,6 +45,7 @@ const recheckTurn = 15 * time.Second
 type update struct {
 	pods, outdated int
 	busy           bool // a replica is not yet what it is going to be
+	keyless        int  // outdated replicas that could not open their extent after a restart
 	next           []*appsv1.Deployment
 }
 
@@ -78,6 +80,7 @@ func (p *pass) updateReplica(u *update, r v1alpha1.VolumeReplica, want *appsv1.D
 		u.busy = u.busy || p.isCatchingUp(r, &have)
 		return
 	case p.awaitsDiskKey(r): // it must not keep the turn from other volumes
+		u.keyless++
 		return
 	default:
 		u.outdated++
@@ -121,6 +124,9 @@ func (p *pass) takeUpdateTurn(u update) bool {
 		p.finding(v1alpha1.ConditionUpdated, status, reason, fmt.Sprintf(format, args...))
 	}
 	switch {
+	case u.outdated == 0 && u.keyless > 0:
+		say(metav1.ConditionFalse, reasonWaitsForKey, "%d replicas are not restarted without their key; see the condition %s", u.keyless, v1alpha1.ConditionEncrypted)
+		return false
 	case u.outdated == 0:
 		if c != nil && !u.busy {
 			say(metav1.ConditionTrue, reasonUpdated, "every pod has the newest version and settings")

@@ -28,7 +28,7 @@ spec:
     - name: oldReplicas
       expression: variables.oldStatus.?replicas.orValue([])
     - name: operatorConditions
-      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable', 'Growable', 'ShareReady']"
+      expression: "['Placed', 'PodsReady', 'SecretReady', 'PeersAuthenticated', 'Updated', 'Deleting', 'Drainable', 'Restored', 'ExtentsListed', 'Reachable', 'Growable', 'ShareReady', 'EncryptedAtRest']"
   validations:
     {{- /* The pod is VOLUME-ctrl-SUFFIX. Kubernetes shortens a long name, but only in the suffix. */}}
     - expression: variables.pod.contains('-ctrl-') && variables.pod.substring(0, variables.pod.lastIndexOf('-ctrl-')) == variables.volume
@@ -466,8 +466,9 @@ spec:
   validations:
     - expression: >-
         (request.operation == 'UPDATE' || object.type == 'Opaque') &&
-        object.metadata.name.matches({{ include "cask.cel.from" (list . "cask-operator") }} ? '-(auth|peers|reader)$|^cask-backup-key$' : '^cask-node-key$')
-      message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader and cask-backup-key, and the CSI controller only cask-node-key, all of type Opaque
+        object.metadata.name.matches({{ include "cask.cel.from" (list . "cask-operator") }} ? '-(auth|peers|reader)$|^cask-(backup|disk)-key$' : '^cask-node-key$') &&
+        (request.operation == 'CREATE' || object.metadata.name != 'cask-disk-key')
+      message: the operator may write only the Secrets VOLUME-auth, VOLUME-peers, VOLUME-reader, cask-backup-key and a new cask-disk-key, and the CSI controller only cask-node-key, all of type Opaque
       reason: Forbidden
 ---
 {{- /*

@@ -20,6 +20,7 @@ import (
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/lookup"
 	"github.com/cask-storage/cask/internal/rules/backups"
+	"github.com/cask-storage/cask/internal/rules/settings"
 )
 
 const snapshotGroup = "snapshot.storage.k8s.io"
@@ -134,12 +135,18 @@ func (r *Reconciler) readClass(ctx context.Context, spec *v1alpha1.Drill, c clai
 	if class == nil || class.Provisioner != v1alpha1.DriverName {
 		return giveUp(reasonInvalidClass, "%q is no StorageClass of Cask; name one in spec.drill.storageClassName", m.StorageClass), err
 	}
+	live, err := lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: c.volume})
+	if err != nil {
+		return nil, err
+	}
+	if restored, _, _ := settings.Parse(class.Parameters, nil); live != nil && live.Spec.EncryptionAtRest && !restored.EncryptionAtRest {
+		return giveUp(reasonInvalidClass, "the live volume is encrypted, and StorageClass %s would not be; name one with encryptionAtRest in spec.drill.storageClassName", class.Name), nil
+	}
 	if ptr.Deref(class.VolumeBindingMode, "") != storagev1.VolumeBindingWaitForFirstConsumer {
 		return r.checkNoFreePV(ctx, class.Name)
 	}
-	live, err := lookup.Find[v1alpha1.Volume](ctx, r.Client, client.ObjectKey{Name: c.volume})
 	if m.Node = chooseNode(live); m.Node == "" {
-		return giveUp(reasonInvalidClass, "StorageClass %s needs a node, and the live volume is on none; name a class with volumeBindingMode Immediate", class.Name), err
+		return giveUp(reasonInvalidClass, "StorageClass %s needs a node, and the live volume is on none; name a class with volumeBindingMode Immediate", class.Name), nil
 	}
 	return nil, nil
 }

@@ -8,6 +8,7 @@ package attachd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -23,6 +24,7 @@ import (
 	"github.com/cask-storage/cask/pkg/attach/agent"
 	"github.com/cask-storage/cask/pkg/attach/fabrics"
 	"github.com/cask-storage/cask/pkg/attach/initiator"
+	"github.com/cask-storage/cask/pkg/nvme/dhchap"
 	"github.com/cask-storage/cask/pkg/replication/peer"
 )
 
@@ -109,5 +111,9 @@ func (c Child) Run(ctx context.Context) error {
 }
 
 func dialTLS(ctx context.Context, r agent.Request) (net.Conn, error) {
-	return peer.Tunnel{Name: r.NQN, HostSecret: r.Secrets.Host, ControllerSecret: r.Secrets.Controller}.Dial(ctx, r.Address)
+	nc, err := peer.Tunnel{Name: r.NQN, HostSecret: r.Secrets.Host, ControllerSecret: r.Secrets.Controller}.Dial(ctx, r.Address)
+	if errors.Is(err, peer.ErrProof) { // the same keys would fail there
+		err = fmt.Errorf("%w: TLS: %w", dhchap.ErrFailed, err)
+	}
+	return nc, err
 }

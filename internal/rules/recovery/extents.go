@@ -104,8 +104,8 @@ func (f *found) readExtent(x Extent, o Options) *candidate {
 		c.leftOut = strings.TrimSuffix("it is damaged: "+problem, ": ")
 	case x.Report.Error != "" && x.Report.KeyID != "":
 		c.leftOut = "it needs key " + x.Report.KeyID
-		f.block("extent %s is encrypted with key %s; restore the Secret with that key into Cask's namespace, and name it with --key-secret unless it is %s",
-			x.Replica, x.Report.KeyID, v1alpha1.DefaultKeySecret)
+		f.block("extent %s is encrypted with key %s; restore the Secret with that key into Cask's namespace, and name it with --key-secret unless it is %s. "+
+			"If the extent is that of a replaced replica, add --without %s@%s", x.Replica, x.Report.KeyID, v1alpha1.DefaultKeySecret, x.Name(), x.Node)
 	case problem != "" || x.Report.Extent == "":
 		c.leftOut = "it was not read: " + problem
 		f.block("extent %s was not read, and may have the newest data; try again, or add --without %s@%s", x.Replica, x.Name(), x.Node)

@@ -19,7 +19,7 @@ import (
 	"github.com/cask-storage/cask/internal/sys/diskkey"
 )
 
-// State is a Secret with the Volumes that use it.
+// State is a Secret, and all Volumes.
 type State struct {
 	secret  corev1.Secret
 	ring    diskkey.Ring
@@ -39,19 +39,21 @@ func Read(ctx context.Context, c client.Reader, name client.ObjectKey) (s *State
 	if err := c.List(ctx, &all); err != nil {
 		return nil, fmt.Errorf("list Volumes: %w", err)
 	}
-	s.volumes = slices.DeleteFunc(all.Items, func(v v1alpha1.Volume) bool { return v.Spec.KeySecret() != name.Name })
+	s.volumes = all.Items
 	return s, nil
 }
 
-// listUsers returns the replicas by the ID of their key.
+// listUsers returns the replicas by the ID of their key. Those of a volume that names another Secret
+// count while they need a key of this one.
 func (s *State) listUsers() map[string][]string {
 	users := map[string][]string{}
 	for _, v := range s.volumes {
-		if len(v.Status.Replicas) == 0 { // it may be about to adopt extents
+		named := v.Spec.KeySecret() == s.secret.Name
+		if named && len(v.Status.Replicas) == 0 { // it may be about to adopt extents
 			users[""] = append(users[""], v.Name)
 		}
 		for _, r := range v.Status.Replicas {
-			if !r.Released {
+			if _, needs := s.ring.Find(r.KeyID); (named || needs) && !r.Releasing && !r.Released {
 				users[r.KeyID] = append(users[r.KeyID], v.Name+"-"+r.ID)
 			}
 		}
@@ -85,11 +87,13 @@ func (s *State) Rotate(ctx context.Context, c client.Writer, key diskkey.Key) er
 	if key.ID() == s.ring[0].ID() {
 		return nil
 	}
-	previous := slices.DeleteFunc(slices.Clone(s.ring), func(k diskkey.Key) bool { return k.ID() == key.ID() })
-	if len(previous) > diskkey.MaxPrevious {
+	if _, used := s.ring.Find(key.ID()); used { // old reports of it would look like new ones
+		return fmt.Errorf("%v is a previous key of the Secret %s, and cannot become the current one again; use a new key", key, s.secret.Name)
+	}
+	if len(s.ring) > diskkey.MaxPrevious {
 		return fmt.Errorf("the Secret %s has %d previous keys, which is the most; run kubectl cask keys prune first", s.secret.Name, diskkey.MaxPrevious)
 	}
-	return s.store(ctx, c, append(diskkey.Ring{key}, previous...))
+	return s.store(ctx, c, append(diskkey.Ring{key}, s.ring...))
 }
 
 // Prune removes the previous keys.

@@ -80,7 +80,7 @@ tests_without_races() {
 # tests_of_the_rest runs each package that does not link ZFS, except RACES and SIMULATOR.
 tests_of_the_rest() {
   local packages
-  mapfile -t packages < <(go list -tags $ZFS_TAG ./... | grep -vxFf <(go list "${RACES[@]}" $SIMULATOR && with_engine))
+  mapfile -t packages < <(go list -tags "$ZFS_TAG" ./... | grep -vxFf <(go list "${RACES[@]}" $SIMULATOR && with_engine))
   tests_like_programs unit -count 1 -p 3 -timeout 30m "$@" "${packages[@]}"
 }
 

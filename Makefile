@@ -115,6 +115,10 @@ measure-shares: ## speed, memory and failover times of a share, on the demo's cl
 measure-disks: setup ## what each engine costs, and the stall when a back end is killed (root; CASK_SPDK_TGT=path of spdk_tgt)
 	@. hack/lib.sh && with_zfs && DMU_TEST_COSTS=1 go test -p 1 -parallel 1 -count 1 -timeout 40m -v -run 'TestReal|TestCosts|TestBackEndKilled|TestVhostSpace' ./internal/pool/spdk ./pkg/store/dmu
 
+.PHONY: measure-deduplication
+measure-deduplication: setup ## space, CPU time and memory of one replica with and without deduplication (needs 11 GiB)
+	@. hack/lib.sh && with_zfs && DMU_TEST_COSTS=1 go test -count 1 -timeout 40m -v -run TestDeduplicationCosts ./pkg/store/dmu
+
 .PHONY: sim
 sim: ## the replication core against its simulator (SEEDS=20000, or SEED=1 to repeat one run with its trace)
 	@hack/sim.sh
@@ -157,6 +161,10 @@ bench: ## what volumes cost here: CPU per operation, IOPS, latencies, pgbench (B
 .PHONY: bench-compare
 bench-compare: ## this tree compared with another commit, by benchstat (BASE=rev BENCH_ROUNDS=4 BENCH_ONLY=regexp)
 	@hack/bench.sh compare
+
+.PHONY: bench-encryption
+bench-encryption: ## encryption at rest compared with none, by benchstat (BENCH_ROUNDS=4 BENCH_ONLY=regexp)
+	@hack/bench.sh encryption
 
 .PHONY: bench-limits
 bench-limits: ## rates under I/O limits, and the latency of a neighbour with and without them

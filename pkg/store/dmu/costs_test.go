@@ -3,6 +3,7 @@
 package dmu_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand"
@@ -79,5 +80,36 @@ func TestCosts(t *testing.T) {
 				cost(t, pid, 1, s.ReadAt), cost(t, pid, 16, s.ReadAt), cost(t, pid, 1, write))
 			check(t, s.Close())
 		})
+	}
+}
+
+// TestDeduplicationCosts prints the table of docs/space.md. Each MiB is noise, and is written twice.
+func TestDeduplicationCosts(t *testing.T) {
+	if os.Getenv("DMU_TEST_COSTS") == "" {
+		t.Skip("measurement: run make measure-deduplication")
+	}
+	for _, gib := range []uint64{1, 10} {
+		for _, dedup := range []bool{false, true} {
+			t.Run(fmt.Sprint(gib, "-", dedup), func(t *testing.T) {
+				if runSerialInChild(t) {
+					return
+				}
+				dmu.SetTrimInterval(time.Second)
+				o := extent(t, gib<<30)
+				o.BlockSize, o.Deduplicate = 128<<10, dedup
+				s, noise, cpu := create(t, o), random(mib), gotune.CPU()
+				for off := uint64(0); off < o.Size; off += mib {
+					data := slices.Clone(noise)
+					for record := range slices.Chunk(data, int(o.BlockSize)) {
+						binary.LittleEndian.PutUint64(record, off%(o.Size/2))
+					}
+					mustApply(t, s, writeOp(s.Info().Mark+1, off, data))
+				}
+				check(t, s.Uncache())
+				space, err := s.Space()
+				must(t, err, s.Close())
+				t.Logf("| %d GiB | deduplication %v | %d MiB | %.1f s of CPU time | %s |", gib, dedup, space.Used>>20, (gotune.CPU() - cpu).Seconds(), peak(t, o.Memory))
+			})
+		}
 	}
 }

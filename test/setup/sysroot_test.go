@@ -11,6 +11,7 @@ import (
 const zfsProgram = `#include <sys/zfs_context.h>
 #include <jemalloc/jemalloc.h>
 #include <lz4.h>
+#include <openssl/evp.h>
 int main(void) { return LZ4_versionNumber() == 0; }
 `
 
@@ -24,8 +25,8 @@ func TestSysrootIsComplete(t *testing.T) {
 	const zfs = "/usr/include/zfs/"
 	dir := filepath.Dir(source)
 	cmd := exec.CommandContext(t.Context(), root+"/cc", "-H", "-Wl,--trace", "-pipe", "-static", "-w", "-D_GNU_SOURCE", "-o", dir+"/main", source,
-		"-isystem", zfs+"include", "-isystem", zfs+"include/os/linux/zfs", "-isystem", zfs+"lib/libspl/include", "-isystem", zfs+"lib/libspl/include/os/linux",
-		"-ljemalloc", "-llz4", "-ltirpc", "-lm")
+		"-isystem", zfs+"include", "-isystem", zfs+"lib/libspl/include", "-isystem", zfs+"lib/libspl/include/os/linux", "-isystem", zfs+"include/os/linux/zfs",
+		"-lcrypto", "-ljemalloc", "-llz4", "-ltirpc", "-lm")
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+dir)
 	if out, err = cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "liblz4.a") {
 		t.Fatalf("%v:\n%s", err, out)

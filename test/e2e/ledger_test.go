@@ -1,4 +1,4 @@
-//go:build e2e && vm
+//go:build e2e
 
 package e2e
 
@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 )
+
+// vmPatience is how long anything may take on an emulated CPU.
+const vmPatience = 10 * time.Minute
 
 // Record n of a ledger is 4 KiB of its number. The writer prints how many records are flushed.
 // It is Perl, which the image has: a shell would start a process for each write.

@@ -12,9 +12,6 @@ import (
 	"time"
 )
 
-// vmPatience is how long anything may take on an emulated CPU.
-const vmPatience = 10 * time.Minute
-
 // vm is the name of the node that hack/lab/lab add-vm has added.
 type vm string
 

@@ -83,7 +83,7 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// TestDeduplicationCosts prints the table of docs/space.md. Each MiB is noise, and is written twice.
+// TestDeduplicationCosts prints what deduplication costs. Each MiB is noise, and is written twice.
 func TestDeduplicationCosts(t *testing.T) {
 	if os.Getenv("DMU_TEST_COSTS") == "" {
 		t.Skip("measurement: run make measure-deduplication")

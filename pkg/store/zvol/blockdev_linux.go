@@ -20,7 +20,7 @@ import (
 
 // How a device is opened.
 const (
-	exclusive = unix.O_RDWR | unix.O_EXCL // fails while another process has it open like this
+	exclusive = unix.O_EXCL // fails while another process has it open like this
 	readOnly  = unix.O_RDONLY
 )
 
@@ -34,33 +34,42 @@ const (
 	maxIO   = 1 << 20
 )
 
+// openZvol opens vol or log. One that is not there must not look like a volume that never existed.
+func (d Dataset) openZvol(ctx context.Context, name string, viewing bool) (*os.File, error) {
+	flags := unix.O_RDWR
+	if viewing {
+		flags = readOnly
+	}
+	return d.Node.openDevice(ctx, d.Name+"/"+name, flags|exclusive, store.ErrIO)
+}
+
 // openDevice opens the device of a zvol or a snapshot. It appears some time after the zvol or
-// snapshot was made.
-func openDevice(ctx context.Context, name string, flags int) (*blockDevice, error) {
+// snapshot was made. If it does not, the error is of class absent.
+func (n Node) openDevice(ctx context.Context, name string, flags int, absent error) (*os.File, error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	for {
-		f, err := find(name, flags)
+		f, err := n.find(name, flags)
 		if err == nil {
-			return &blockDevice{f}, nil
+			return f, nil
 		}
 		if errors.Is(err, unix.EBUSY) {
-			return nil, fmt.Errorf("device of %s: another process has it, end that first: %w", name, store.ErrInUse)
+			return nil, fmt.Errorf("device of %s: another process has it, or LVM on the node; end that first: %w", name, store.ErrInUse)
 		}
 		if !wait(ctx) {
-			return nil, fmt.Errorf("device of %s: %w: is volmode or snapdev changed? %w", name, store.ErrNotFound, err)
+			return nil, fmt.Errorf("device of %s: %w: is volmode or snapdev changed? %w", name, absent, err)
 		}
 	}
 }
 
 // find opens the device called name. It uses the link of udev. Where there is no udev, it asks
 // each device of ZFS for its name.
-func find(name string, flags int) (*os.File, error) {
-	f, err := openNamed("/dev/zvol/"+name, name, flags)
+func (n Node) find(name string, flags int) (*os.File, error) {
+	f, err := openNamed(n.Root+"/dev/zvol/"+name, name, flags)
 	if !errors.Is(err, os.ErrNotExist) {
 		return f, err
 	}
-	devices, err := filepath.Glob("/dev/zd*[0-9]")
+	devices, err := filepath.Glob(n.Root + "/dev/zd*[0-9]")
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package zvol
 import (
 	"errors"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/block"
 )
 
@@ -36,6 +37,12 @@ type node interface {
 	Resize(size uint64) error // of vol; what is beyond the size is lost
 }
 
+// upkeep is what a store asks of ZFS that does not concern its content. Any goroutine may call it.
+type upkeep interface {
+	ChangeKey(k diskkey.Key) error
+	Usage() (usage, error)
+}
+
 // taken is a snapshot of vol in ZFS.
 type taken struct {
 	name string
@@ -47,6 +54,8 @@ type taken struct {
 type machine struct {
 	vol, log device
 	node     node
+	upkeep   upkeep
+	keyID    string // that has opened it; empty: it is not encrypted
 }
 
 // close closes the devices, log first. The last close of a zvol commits its intent log, and

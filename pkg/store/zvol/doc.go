@@ -2,7 +2,8 @@
 //
 // A volume is a dataset with two zvols. vol has the content, as any machine can read it. log
 // makes changes atomic. The package does not link ZFS: it uses the two as block devices, and
-// the node's zfs command for snapshots. DESIGN.md has the failures.
+// the node's zfs command for the rest. A Dataset runs that command, in the same process or in
+// the IO container. DESIGN.md has the failures.
 //
 // # Order
 //
@@ -26,6 +27,7 @@
 //
 //	0      superblock of even generations       4 KiB  superblock of odd ones
 //	64 KiB checkpoint of even generations, 2 MiB; then that of odd ones
+//	5 MiB  description of even generations, 1 MiB; then that of odd ones
 //	8 MiB  ring
 //	then   slots of 1 MiB + 64 KiB, with the table of each snapshot
 //
@@ -39,6 +41,7 @@
 //	            length u8, name
 //	table:      log2 of the region size u32, count u32, a Seq u64 each, a bit each
 //	slot:       magic u64, length u32, CRC-32C u32, mark u64, table
+//	description: CRC-32C u32 of what follows, length u32, generation u64, bytes
 //
 // A record in the ring takes whole sectors of 512 bytes. The first one is the header:
 //

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/store"
 )
@@ -30,6 +31,7 @@ type fake struct {
 	dead  bool
 	inUse bool
 	full  bool // vol has no space
+	keyID string
 }
 
 const (
@@ -129,7 +131,7 @@ func (f *fake) machine() (machine, error) {
 		return machine{}, store.ErrInUse
 	}
 	f.inUse = true
-	return machine{vol: &fakeDevice{f: f, n: volDisk}, log: &fakeDevice{f: f, n: logDisk}, node: f}, nil
+	return machine{vol: &fakeDevice{f: f, n: volDisk}, log: &fakeDevice{f: f, n: logDisk}, node: f, upkeep: f}, nil
 }
 
 func (f *fake) open() (*Store, error) {
@@ -402,3 +404,24 @@ func (*fakePast) WriteAt([]byte, uint64) error        { return store.ErrIO }
 func (*fakePast) Discard(block.Extent) error          { return store.ErrIO }
 func (*fakePast) Flush() error                        { return nil }
 func (*fakePast) Close() error                        { return nil }
+
+// ChangeKey implements upkeep.
+func (f *fake) ChangeKey(k diskkey.Key) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	stops, err := f.step()
+	if err == nil {
+		f.keyID = k.ID()
+	}
+	if stops { // the answer is lost
+		f.dead, err = false, errStopped
+	}
+	return err
+}
+
+// Usage implements upkeep.
+func (f *fake) Usage() (usage, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return usage{Used: uint64(len(f.now[volDisk].pages)) * pieceLen}, nil
+}

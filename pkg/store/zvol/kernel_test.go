@@ -3,8 +3,10 @@
 package zvol
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand"
 	"os"
 	"os/exec"
@@ -13,8 +15,11 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
+	"github.com/cask-storage/cask/internal/sys/diskkey/diskkeytest"
+	"github.com/cask-storage/cask/pkg/block"
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/storetest"
@@ -51,7 +56,7 @@ func TestKernelConformance(t *testing.T) {
 	var made atomic.Int64
 	reopen := func(t *testing.T, s store.Store) store.Store {
 		t.Helper()
-		again, err := Open(t.Context(), Options{Dataset: s.(*Store).name})
+		again, err := served(Dataset{Name: s.(*Store).name}).Open(t.Context(), Options{Dataset: s.(*Store).name})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +148,7 @@ func TestKernelClasses(t *testing.T) {
 	if _, err := Create(t.Context(), o); !errors.Is(err, store.ErrInUse) {
 		t.Errorf("create of what is there: %v, want store.ErrInUse", err)
 	}
-	if _, err := run("set", propState+"="+making, o.Dataset); err != nil {
+	if _, err := (Node{}).run("set", propState+"="+making, o.Dataset); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), o); !errors.Is(err, store.ErrNotFound) {
@@ -157,9 +162,89 @@ func TestKernelClasses(t *testing.T) {
 	}
 }
 
+// TestKernelKeys follows a volume through a reboot, a key change, and one that is interrupted.
+func TestKernelKeys(t *testing.T) {
+	o := kernelOptions(t, "keys")
+	o.Compression = "off"
+	d := Dataset{Name: o.Dataset}
+	with := func(names ...string) Access {
+		a := served(d)
+		a.Keys = diskkeytest.Ring(names...)
+		return a
+	}
+	id := func(name string) string { return diskkeytest.Ring(name)[0].ID() }
+	marker := bytes.Repeat([]byte("a marker of the host, 32 bytes. "), 2048)
+	s, err := with("a").Create(t.Context(), o)
+	must(t, err)
+	must(t, s.Apply([]store.Op{{Kind: store.Write, Seq: 1, Extent: block.Extent{Len: uint64(len(marker))}, Data: marker}}))
+	must(t, s.SetDescription(marker))
+	must(t, s.Close())
+	reopen := func(a Access, want string) *Store {
+		t.Helper()
+		s, err := a.Open(t.Context(), o)
+		must(t, err)
+		if got := storetest.Content(t, s)[:len(marker)]; s.KeyID() != id(want) || !bytes.Equal(got, marker) {
+			t.Fatalf("key %s, want %s; content %.40q", s.KeyID(), id(want), got)
+		}
+		return s
+	}
+	refused := func(a Access, needed string) {
+		t.Helper()
+		_, err := a.Open(t.Context(), o)
+		if missing, _ := errors.AsType[store.KeyError](err); missing.ID != id(needed) || errors.Is(err, store.ErrNotFound) {
+			t.Fatalf("open without its key: %v, want key %s", err, id(needed))
+		}
+	}
+	refused(with("b"), "a") // although the kernel has it
+	must(t, d.Node.insist(t.Context(), "unload-key", d.Name))
+	refused(with(), "a")
+	s = reopen(with("b", "a"), "a")
+	must(t, errors.Join(s.Rekey(diskkeytest.Ring("b", "a")), s.Close()))
+	refused(with("a"), "b")
+	must(t, d.labelKey(diskkeytest.Ring("a")[0])) // as if the change had ended before its label
+	must(t, reopen(with("a", "b"), "b").Close())
+	refused(with("a"), "b")
+
+	must(t, exec.CommandContext(t.Context(), "zpool", "sync").Run())
+	if countOnDisk(t, marker[:64]) != 0 {
+		t.Error("the marker is on the disk")
+	}
+	plain := kernelOptions(t, "no-keys")
+	plain.Compression = "off"
+	s, err = Create(t.Context(), plain)
+	must(t, err)
+	must(t, errors.Join(s.SetDescription(marker), s.Close(), exec.CommandContext(t.Context(), "zpool", "sync").Run()))
+	if countOnDisk(t, marker[:64]) == 0 {
+		t.Error("the search does not find the marker of a plain volume")
+	}
+}
+
+// countOnDisk counts the MiB of the pool's disk that have a pattern.
+func countOnDisk(t *testing.T, pattern []byte) (n int) {
+	f, err := os.OpenFile(os.Getenv(envDisk), os.O_RDONLY|syscall.O_DIRECT, 0)
+	must(t, err)
+	defer f.Close()
+	for b := aligned(1 << 20); ; {
+		if _, err := io.ReadFull(f, b); err != nil {
+			return n
+		}
+		if bytes.Contains(b, pattern) {
+			n++
+		}
+	}
+}
+
 // written returns the operations that TestKernelWriter applies.
 func written(seed int) *storetest.Gen {
 	return &storetest.Gen{Rng: rand.New(rand.NewSource(int64(seed))), Size: storetest.Size, Snapshots: 60}
+}
+
+// crashAccess encrypts the volumes of odd seeds.
+func crashAccess(seed int) Access {
+	if seed%2 == 0 {
+		return Access{}
+	}
+	return Access{Keys: diskkeytest.Ring("a")}
 }
 
 // TestKernelWriter writes until it is killed, and prints what is stable.
@@ -168,7 +253,7 @@ func TestKernelWriter(t *testing.T) {
 		t.Skip("is run by make vm-zvol, to be killed")
 	}
 	seed := number(t, envSeed)
-	s, err := Create(t.Context(), kernelOptions(t, fmt.Sprint("crash-", seed)))
+	s, err := crashAccess(seed).Create(t.Context(), kernelOptions(t, fmt.Sprint("crash-", seed)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +283,7 @@ func TestKernelVerify(t *testing.T) {
 		t.Skip("is run by make vm-zvol, after a crash")
 	}
 	seed, flushed := number(t, envSeed), history.Seq(number(t, envFlushed))
-	s, err := Open(t.Context(), kernelOptions(t, fmt.Sprint("crash-", seed)))
+	s, err := crashAccess(seed).Open(t.Context(), kernelOptions(t, fmt.Sprint("crash-", seed)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ func openJournal(dev device) (*journal, *state, error) {
 		}
 	}
 	if newest == nil {
-		return nil, nil, fmt.Errorf("no superblock in the log: %w", store.ErrNotFound)
+		return nil, nil, fmt.Errorf("no superblock in the log: %w", store.ErrCorrupt)
 	}
 	return newest, state, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// Store implements store.Store, and store.Comparer.
+// Store implements store.Store, and store.Comparer, Describer, Reporter and Sized.
 type Store struct {
 	name      string // of the volume, for errors
 	m         machine
@@ -28,7 +28,8 @@ type Store struct {
 	st     *state
 	failed error // sticky, guarded by mu
 
-	past past
+	past  past
+	facts facts
 }
 
 // maxBatch bounds one write to the log, in bytes. A single operation may be larger.
@@ -161,6 +162,7 @@ func (s *Store) perform(b *batch) error {
 			return err
 		}
 	}
+	s.facts.written.Add(b.bytes)
 	err := s.note(b.records...)
 	*b = batch{}
 	return err

@@ -2149,11 +2149,13 @@ spec:
                 default: File
                 description: |-
                   Storage engine that provides extents. File stores each one as a sparse file. VhostUser
-                  serves these files through qemu-storage-daemon. SPDK stores logical volumes.
+                  serves these files through qemu-storage-daemon. SPDK stores logical volumes. ZFS stores
+                  zvols on the ZFS of the node's kernel, below the dataset that is mounted at the directory.
                 enum:
                 - File
                 - VhostUser
                 - SPDK
+                - ZFS
                 type: string
                 x-kubernetes-validations:
                 - message: the engine of a pool cannot change; create a second pool
@@ -2372,7 +2374,11 @@ spec:
               rule: 'self.engine == ''SPDK'' ? has(self.spdk) && has(self.devices)
                 : !has(self.spdk)'
             - message: polling is for the engines VhostUser and SPDK
-              rule: self.engine != 'File' || !has(self.polling) || !self.polling
+              rule: self.engine in ['VhostUser', 'SPDK'] || !has(self.polling) ||
+                !self.polling
+            - message: 'engine ZFS takes no devices: create a zpool on them, and mount
+                a dataset at the directory'
+              rule: self.engine != 'ZFS' || !has(self.devices)
           status:
             description: Observed state of the pool, as its nodes report it.
             properties:

@@ -30,6 +30,7 @@ node-6.1       volumes on a node that is a VM, with systemd, udev and Linux 6.1
 faults-6.1     that node is fenced, shut down, and loses power
 node-newest    node-6.1 with the newest kernel of Debian
 faults-newest  faults-6.1, likewise
+node-zfs       a pool with the engine ZFS, on such a node that has ZFS
 vm-targets     Linux in a VM as a host of the NVMe/TCP and iSCSI targets
 vm-attach      the attach agent on two versions of Linux in a VM
 vm-shares      shares on the NFS clients of two versions of Linux in a VM
@@ -109,6 +110,7 @@ run_part() {
   debian-13) stage "Debian 13" hack/debian-13.sh ;;
   kube-oldest) make_stage versions VERSIONS=1.30.3 ;;
   kube-newest) make_stage versions VERSIONS=1.37.3 ;;
+  node-zfs) on_vm zfs -run "^TestZFS" ;;
   node-*) on_vm "${1#node-}" -run "^TestVM" -skip "^TestVM($VM_FAULT_TESTS)" ;;
   faults-*) on_vm "${1#faults-}" -run "^TestVM($VM_FAULT_TESTS)" ;;
   vm-targets)

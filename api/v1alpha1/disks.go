@@ -13,6 +13,7 @@ const (
 	EngineFile      = "File"
 	EngineVhostUser = "VhostUser"
 	EngineSPDK      = "SPDK"
+	EngineZFS       = "ZFS"
 )
 
 // AnnotationReplaceDisk on a StoragePool lists the IDs of disks that are permanently lost,

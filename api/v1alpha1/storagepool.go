@@ -8,11 +8,13 @@ import (
 // StoragePoolSpec says where on the nodes Cask may store data.
 // +kubebuilder:validation:XValidation:rule="has(self.devices) == has(oldSelf.devices)",message="a pool is either a directory or devices; create a second pool, and move the volumes"
 // +kubebuilder:validation:XValidation:rule="self.engine == 'SPDK' ? has(self.spdk) && has(self.devices) : !has(self.spdk)",message="engine SPDK needs spdk and devices, and spdk is only for that engine"
-// +kubebuilder:validation:XValidation:rule="self.engine != 'File' || !has(self.polling) || !self.polling",message="polling is for the engines VhostUser and SPDK"
+// +kubebuilder:validation:XValidation:rule="self.engine in ['VhostUser', 'SPDK'] || !has(self.polling) || !self.polling",message="polling is for the engines VhostUser and SPDK"
+// +kubebuilder:validation:XValidation:rule="self.engine != 'ZFS' || !has(self.devices)",message="engine ZFS takes no devices: create a zpool on them, and mount a dataset at the directory"
 type StoragePoolSpec struct {
 	// Storage engine that provides extents. File stores each one as a sparse file. VhostUser
-	// serves these files through qemu-storage-daemon. SPDK stores logical volumes.
-	// +kubebuilder:validation:Enum=File;VhostUser;SPDK
+	// serves these files through qemu-storage-daemon. SPDK stores logical volumes. ZFS stores
+	// zvols on the ZFS of the node's kernel, below the dataset that is mounted at the directory.
+	// +kubebuilder:validation:Enum=File;VhostUser;SPDK;ZFS
 	// +kubebuilder:default=File
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="the engine of a pool cannot change; create a second pool"
 	Engine string `json:"engine,omitempty"`

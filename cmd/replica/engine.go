@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/cask-storage/cask/internal/app/replicad"
 	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/store/dmu"
 )
@@ -17,18 +18,16 @@ func (o options) open(path string) (store.Store, error) {
 }
 
 // openWithKeys needs no key for an extent that is not encrypted.
-func (o options) openWithKeys() (s *dmu.Store, err error) {
+func (o options) openWithKeys() (*dmu.Store, error) {
 	var unusable error
-	o.engine.Keys, unusable = o.keys.Load()
-	if s, err = dmu.Open(o.engine); errors.Is(err, store.ErrKey) {
-		err = errors.Join(fmt.Errorf("%w; add that key to the volume's Secret, or to --disk-keys", err), unusable)
-	}
-	return s, err
+	o.engine.Keys, unusable = o.DiskKeys.Load()
+	s, err := dmu.Open(o.engine)
+	return s, replicad.AdviseOnKey(err, unusable)
 }
 
 // create makes it.
 func (o options) create(path string, size uint64) (_ store.Store, err error) {
-	if o.engine.Keys, err = o.keys.Load(); err != nil {
+	if o.engine.Keys, err = o.DiskKeys.Load(); err != nil {
 		return nil, err
 	}
 	o.engine.Path, o.engine.VhostUser, o.engine.Size = path, o.BackEnd(context.Background(), path), size

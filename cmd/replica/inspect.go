@@ -40,7 +40,7 @@ func (o options) inspectExtents(ctx context.Context, out io.Writer) error {
 func (o options) inspectHere(ctx context.Context, extent string) inspection.Report {
 	return o.Inspect(ctx, extent, func(path string, backEnd vhostuser.Source, look func(store.View) error) error {
 		o.engine.Path, o.engine.VhostUser = path, backEnd
-		o.engine.Keys, _ = o.keys.Load() // the report names a key that is missing
+		o.engine.Keys, _ = o.DiskKeys.Load() // the report names a key that is missing
 		return dmu.Inspect(o.engine, look)
 	})
 }
@@ -49,7 +49,7 @@ func (o options) inspectInChild(ctx context.Context, extent string) inspection.R
 	ctx, cancel := context.WithTimeout(ctx, inspectTime)
 	defer cancel()
 	child := exec.CommandContext(ctx, "/proc/self/exe", "--inspect="+extent, "--ioc="+o.Socket, "--pool-dir="+o.PoolDir, "--io-engine="+o.engine.IO.String(),
-		"--disk-keys="+string(o.keys))
+		"--disk-keys="+string(o.DiskKeys))
 	var complaint strings.Builder
 	child.Env, child.Stderr, child.WaitDelay = append(os.Environ(), childVariable+"=1"), &complaint, time.Second
 	out, err := child.Output()

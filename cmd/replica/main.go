@@ -31,7 +31,6 @@ type options struct {
 	replay string // path of an extent
 	// inspect has names of extents, separated by commas.
 	inspect string
-	keys    replicad.DiskKeys
 
 	// afterOpen may be nil. An open must not wait for space: no target could be told why.
 	afterOpen func(*dmu.Store)
@@ -65,7 +64,7 @@ func main() {
 	o.afterOpen = func(s *dmu.Store) {
 		dmu.WaitForSpace(ctx)
 		if s.KeyID() != "" {
-			go o.keys.Follow(ctx, s, o.Log) // ends with ctx
+			go o.DiskKeys.Follow(ctx, s, o.Log) // ends with ctx
 		}
 	}
 	o.OpenStore, o.CreateStore = o.open, o.create
@@ -89,8 +88,8 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 	f.Uint64Var(&o.engine.Memory, "memory", dmu.DefaultMemory, "bytes of memory that this process may use")
 	f.StringVar(&o.Compression, "compression", "lz4", "compression of a new volume: lz4, zstd or off")
 	blockSize := f.Uint("block-size", dmu.DefaultBlockSize, "record size of a new volume in bytes, a power of two")
-	f.BoolVar(&o.engine.Deduplicate, "deduplicate", false, "store equal records of a new volume once; needs a --block-size of at least 65536")
-	f.StringVar((*string)(&o.keys), "disk-keys", os.Getenv(inspection.KeysVariable), "file with the key of encryption at rest, or directory with the files key and previous*; a new volume is encrypted")
+	f.BoolVar(&o.Deduplicate, "deduplicate", false, "store equal records of a new volume once; needs a --block-size of at least 65536")
+	f.StringVar((*string)(&o.DiskKeys), "disk-keys", os.Getenv(inspection.KeysVariable), "file with the key of encryption at rest, or directory with the files key and previous*; a new volume is encrypted")
 	f.TextVar(&o.engine.IO, "io-engine", dmu.IOAuto, "io_uring, aio, threads, or auto: the first of them that the kernel and seccomp allow")
 	f.DurationVar(&o.ScrubEvery, "scrub-every", 30*24*time.Hour, "time from the end of one scrub to the start of the next; 0 disables scrubs and pauses a running one")
 	f.BoolVar(&o.engine.NoJournal, "no-journal", false, "persist writes with the ZFS intent log (ZIL) instead of the journal; slower")
@@ -108,7 +107,7 @@ func parse(f *flag.FlagSet, args []string) (options, error) {
 		return o, err
 	}
 	o.BlockSize = uint32(*blockSize)
-	o.engine.BlockSize, o.engine.Compression = o.BlockSize, o.Compression
+	o.engine.BlockSize, o.engine.Compression, o.engine.Deduplicate = o.BlockSize, o.Compression, o.Deduplicate
 	return o, nil
 }
 
@@ -120,8 +119,8 @@ func (o options) check() error {
 	case o.inspect != "":
 	case o.engine.AcceptLoss:
 		return errors.New("cask-replica: --accept-loss needs --replay FILE")
-	case o.Dataset != "" && (o.keys != "" || o.engine.Deduplicate):
-		return errors.New("cask-replica: --zvol cannot have --disk-keys or --deduplicate; set those properties on its dataset")
+	case o.Dataset != "" && o.Deduplicate:
+		return errors.New("cask-replica: --zvol cannot have --deduplicate; set the property dedup on its dataset")
 	case o.Volume == "" || o.Replica == "" || o.PoolDir == "" && o.Place == "" && o.Dataset == "":
 		return errors.New("cask-replica: give --volume, --replica and --extent-dir, --pool-dir or --zvol")
 	}

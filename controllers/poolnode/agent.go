@@ -98,7 +98,7 @@ func (a *Agent) openLocked(ctx context.Context, volumes []v1alpha1.Volume) error
 		return &ioc.Error{Code: ioc.CodeUnavailable, Object: "StoragePool " + a.Base.Pool,
 			Detail: "cannot be read, so it is not known which disk is the right one; see the API server", Cause: err}
 	}
-	engine, err := ioc.OpenFile(ctx, buildFileConfig(a.Base, pool, volumes))
+	engine, err := openDirectory(ctx, buildFileConfig(a.Base, pool, volumes), pool.Spec.Engine)
 	if err != nil {
 		return a.addReplaceAdvice(err, findNodeEntry(pool, a.Base.Node).PoolID)
 	}

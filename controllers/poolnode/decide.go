@@ -132,12 +132,20 @@ func findWarning(cfg ioc.FileConfig, o observation, unlisted []v1alpha1.Unlisted
 		return ReasonLowSpace, fmt.Sprintf("less than the reserve of %d%% is free in %s; free up space or add nodes to the pool",
 			cfg.Limits.ReservePercent, cfg.Dir)
 	case len(orphans) > 0:
-		return ReasonOrphans, fmt.Sprintf("%d extents belong to no Volume and are kept: %s; to get their data back, run kubectl cask recover; once you are sure that they are not needed, delete their files in %s/extents",
-			len(orphans), joinFirstNames(orphans), cfg.Dir)
+		return ReasonOrphans, fmt.Sprintf("%d extents belong to no Volume and are kept: %s; to get their data back, run kubectl cask recover; once you are sure that they are not needed, %s",
+			len(orphans), joinFirstNames(orphans), adviseOnRemoval(cfg.Dir, o.status.Engine))
 	case o.shared && cfg.Limits.ReservePercent < sharedReservePercent:
 		return ReasonShared, describeSharedFileSystem(cfg)
 	}
 	return ReasonReady, ""
+}
+
+func adviseOnRemoval(dir, engine string) string {
+	advice := "delete their files in " + dir + "/extents"
+	if strings.EqualFold(engine, v1alpha1.EngineZFS) {
+		advice += ", and destroy their datasets with zfs destroy -r"
+	}
+	return advice
 }
 
 func isFull(capacity, free resource.Quantity) bool {

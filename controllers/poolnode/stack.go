@@ -13,15 +13,17 @@ import (
 	"github.com/cask-storage/cask/internal/pool/disks"
 	"github.com/cask-storage/cask/internal/pool/qsd"
 	"github.com/cask-storage/cask/internal/pool/spdk"
+	"github.com/cask-storage/cask/internal/pool/zvols"
 	"github.com/cask-storage/cask/internal/sys/logs"
 	"github.com/cask-storage/cask/pkg/ioc"
+	"github.com/cask-storage/cask/pkg/store/zvol"
 )
 
 // stack is the engine that a StoragePool asks for, and its parts. Those that it does not need
 // are nil.
 type stack struct {
 	ioc.PrivateEngine
-	directory *ioc.FileEngine
+	directory directory
 	disks     *disks.Pool
 	daemons   *qsd.Engine
 	poll      *atomic.Bool
@@ -29,8 +31,25 @@ type stack struct {
 	formerNodes atomic.Pointer[string] // set by observe, before a disk is opened
 }
 
+// directory is an open pool directory.
+type directory interface {
+	ioc.PrivateEngine
+	SetLimits(ioc.Limits)
+	Close() error
+}
+
+// nodeRoot is the root directory of the node, for a pod in its PID namespace.
+const nodeRoot = "/proc/1/root"
+
+func openDirectory(ctx context.Context, cfg ioc.FileConfig, engine string) (directory, error) {
+	if engine == v1alpha1.EngineZFS {
+		return zvols.Open(ctx, cfg, zvol.Node{Root: nodeRoot})
+	}
+	return ioc.OpenFile(ctx, cfg)
+}
+
 // buildStack puts mounts and sockets in the temporary directory, which the pod shares with SPDK.
-func (a *Agent) buildStack(directory *ioc.FileEngine, spec v1alpha1.StoragePoolSpec) *stack {
+func (a *Agent) buildStack(directory directory, spec v1alpha1.StoragePoolSpec) *stack {
 	s := &stack{PrivateEngine: directory, directory: directory}
 	files := a.Base
 	files.Dir = filepath.Join(os.TempDir(), "disks")

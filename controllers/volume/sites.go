@@ -14,20 +14,23 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/controllers/internal/nodes"
+	"github.com/cask-storage/cask/internal/rules/placement"
 )
 
 // matchingPools are the pools a volume may use, or why there is none.
 func matchingPools(v *v1alpha1.Volume, pools []v1alpha1.StoragePool) ([]v1alpha1.StoragePool, error) {
-	match, wanted, err := poolFilter(v)
+	wanted, err := describeWantedPools(v)
 	if err != nil {
 		return nil, err
 	}
 	var matching []v1alpha1.StoragePool
 	var others []string
 	for _, p := range pools {
-		switch {
-		case !match(p):
+		switch exclusion := placement.Exclusion(&v.Spec, &p); {
+		case !placement.Selects(&v.Spec, &p):
 			others = append(others, fmt.Sprintf("%s (labels: %s)", p.Name, labelsOf(p)))
+		case exclusion != "":
+			others = append(others, p.Name+" ("+exclusion+")")
 		case p.DeletionTimestamp != nil:
 			others = append(others, p.Name+" (being deleted)")
 		default:
@@ -46,20 +49,19 @@ func matchingPools(v *v1alpha1.Volume, pools []v1alpha1.StoragePool) ([]v1alpha1
 		"volume %s needs a StoragePool %s, but %s; create one, or correct the StorageClass", v.Name, wanted, there)}
 }
 
-// poolFilter says which pools a volume asks for, in code and in words.
-func poolFilter(v *v1alpha1.Volume) (func(v1alpha1.StoragePool) bool, string, error) {
+// describeWantedPools says which pools a volume asks for.
+func describeWantedPools(v *v1alpha1.Volume) (string, error) {
 	if v.Spec.Pool != "" {
-		return func(p v1alpha1.StoragePool) bool { return p.Name == v.Spec.Pool }, "named " + v.Spec.Pool, nil
+		return "named " + v.Spec.Pool, nil
 	}
 	if v.Spec.PoolSelector == nil {
-		return func(v1alpha1.StoragePool) bool { return true }, "of any name", nil
+		return "of any name", nil
 	}
 	sel, err := metav1.LabelSelectorAsSelector(v.Spec.PoolSelector)
 	if err != nil {
-		return nil, "", &Unplaced{ReasonNoPoolMatches, fmt.Sprintf("volume %s: poolSelector: %v; correct the StorageClass", v.Name, err)}
+		return "", &Unplaced{ReasonNoPoolMatches, fmt.Sprintf("volume %s: poolSelector: %v; correct the StorageClass", v.Name, err)}
 	}
-	match := func(p v1alpha1.StoragePool) bool { return sel.Matches(labels.Set(p.Labels)) }
-	return match, "with labels " + sel.String(), nil
+	return "with labels " + sel.String(), nil
 }
 
 func labelsOf(p v1alpha1.StoragePool) string {

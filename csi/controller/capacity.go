@@ -7,7 +7,6 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/csi/capability"
@@ -33,18 +32,15 @@ func (s *Server) GetCapacity(ctx context.Context, q *csi.GetCapacityRequest) (*c
 	return &csi.GetCapacityResponse{AvailableCapacity: largest, MaximumVolumeSize: wrapperspb.Int64(largest), MinimumVolumeSize: wrapperspb.Int64(mib)}, nil
 }
 
-// listPools returns the pools that match a volume's poolSelector. The space of the recycle bin
+// listPools returns the pools that a volume may use. The space of the recycle bin
 // counts as available.
 func (s *Server) listPools(ctx context.Context, spec *v1alpha1.VolumeSpec) ([]v1alpha1.StoragePool, error) {
 	var pools v1alpha1.StoragePoolList
-	opts := []client.ListOption{}
-	if spec.PoolSelector != nil {
-		opts = append(opts, client.MatchingLabels(spec.PoolSelector.MatchLabels))
-	}
-	if err := s.opt.Client.List(ctx, &pools, opts...); err != nil {
+	if err := s.opt.Client.List(ctx, &pools); err != nil {
 		return nil, fromAPI(err, "list storage pools")
 	}
-	return pools.Items, s.addBinSpace(ctx, pools.Items)
+	usable := slices.DeleteFunc(pools.Items, func(p v1alpha1.StoragePool) bool { return !placement.MayUse(spec, &p) })
+	return usable, s.addBinSpace(ctx, usable)
 }
 
 // largestVolume follows the operator's own rules, and what the pools report. Every node reaches
@@ -63,7 +59,7 @@ func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec, at *
 func roomByNode(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) (open, away map[string]int64) {
 	open, away = map[string]int64{}, map[string]int64{}
 	for _, pool := range pools {
-		if spec.Pool != "" && pool.Name != spec.Pool || pool.DeletionTimestamp != nil {
+		if pool.DeletionTimestamp != nil {
 			continue
 		}
 		for _, n := range pool.Status.Nodes {

@@ -12,7 +12,7 @@ import (
 
 // runElsewhere matches "DIRECTORY TEST" of the tagged tests that no script needs to name: a VM
 // runs the first (test/conformance/zvol/job.sh), and TestAll includes the second.
-var runElsewhere = regexp.MustCompile(`^pkg/store/zvol TestKernel|^test/conformance/kubernetes TestSubset$`)
+var runElsewhere = regexp.MustCompile(`^(pkg/store/zvol|internal/pool/zvols) TestKernel|^test/conformance/kubernetes TestSubset$`)
 
 var (
 	testLine    = regexp.MustCompile(`(?m)^[^#\n]*\b(go test|tests\w* \w+) -.*`)

@@ -17,6 +17,8 @@
 //	extents/.trash-NAME.json  a deletion decided: finished at the next start
 //	extents/.trash-*.img      content whose deletion was decided
 //
+// With FileConfig.Zvols the marker has version 2 and "engine":"zfs", and the .img files stay empty.
+//
 // The marker cask-pool.json is written when the directory is first used and holds
 // nothing else, and again when its node is renamed. From then on a directory without it, or with another
 // one, is refused: most likely the disk is not mounted and the files would go to

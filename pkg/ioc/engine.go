@@ -46,7 +46,7 @@ type Extent struct {
 // Access says what the descriptor of Private.Handle is.
 type Access struct {
 	// Protocol is empty for a file. Otherwise the descriptor is a socket that is connected
-	// to a back end, and each new one ends the one before it.
+	// to a back end. With vhost-user, each new one ends the one before it.
 	Protocol  string `json:"protocol,omitempty"`
 	BlockSize uint32 `json:"blockSize,omitempty"` // bytes
 	Durable   bool   `json:"durable,omitempty"`   // writes need no flush
@@ -59,7 +59,11 @@ type Access struct {
 const (
 	VhostUserBlk  = "vhost-user-blk"
 	VhostUserSCSI = "vhost-user-scsi"
+	Zvol          = "zvol" // the socket is for one call of pkg/store/zvol
 )
+
+// ZvolSuffix ends the path of an extent with protocol Zvol. There is no such file.
+const ZvolSuffix = ".zvol"
 
 // Status is the state of a pool directory, in bytes.
 type Status struct {

@@ -43,8 +43,25 @@ type FileConfig struct {
 	// Owner is given the extents; nil leaves them to this process's user.
 	Owner  *Owner
 	Limits Limits
+	// Zvols is set if the content of extents is not in their files. A directory stays as it was
+	// at its first use.
+	Zvols Zvols
 	// Log may be nil.
 	Log *slog.Logger
+}
+
+// Zvols keep the content of extents. They take their space from the directory's file system,
+// which then looks smaller.
+type Zvols interface {
+	Used(extent string) (bytes uint64)
+}
+
+// engine is the name in a marker.
+func (c FileConfig) engine() string {
+	if c.Zvols != nil {
+		return "zfs"
+	}
+	return ""
 }
 
 // FileEngine keeps each extent as a sparse file.

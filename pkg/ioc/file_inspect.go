@@ -17,6 +17,9 @@ func (e *FileEngine) inspect(name string) (Extent, error) {
 	if imgErr == nil {
 		x.Allocated = allocated(info)
 	}
+	if z := e.cfg.Zvols; z != nil { // an excess, as on raidz, counts as other data on the file system
+		x.Allocated = min(z.Used(name), x.Size)
+	}
 	noRecord, noImage := errors.Is(recErr, fs.ErrNotExist), errors.Is(imgErr, fs.ErrNotExist)
 	switch {
 	case noRecord && noImage:

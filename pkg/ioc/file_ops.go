@@ -1,6 +1,7 @@
 package ioc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -185,7 +186,7 @@ func (e *FileEngine) statusLocked() (Status, error) {
 	}
 	unit := uint64(sf.Frsize)
 	st := Status{
-		Pool: e.cfg.Pool, Node: e.cfg.Node, PoolID: e.id, Engine: "file",
+		Pool: e.cfg.Pool, Node: e.cfg.Node, PoolID: e.id, Engine: cmp.Or(e.cfg.engine(), "file"),
 		Capacity: sf.Blocks * unit, Free: sf.Bavail * unit, Extents: len(all),
 	}
 	for _, x := range all {
@@ -194,6 +195,9 @@ func (e *FileEngine) statusLocked() (Status, error) {
 		if x.Fault != CodeOK {
 			st.Faulty++
 		}
+	}
+	if e.cfg.Zvols != nil {
+		st.Capacity += st.Allocated
 	}
 	st.Available = e.limits.Available(Usage{
 		Capacity: st.Capacity, Free: st.Free, Promised: st.Promised, Allocated: st.Allocated,

@@ -27,8 +27,8 @@ var _ Engine = (*Handles)(nil)
 
 // Open implements Engine.
 func (h *Handles) Open(ctx context.Context, name string) (Extent, error) {
-	if x, err := h.Client.Open(ctx, name); err != nil {
-		return Extent{}, err
+	if x, err := h.Client.Open(ctx, name); err != nil || x.Access.Protocol == Zvol {
+		return x, err
 	} else if x.Access.Protocol != "" { // a handle would disconnect a process that still uses it
 		x.Path, err = filepath.Abs(filepath.Dir(h.Socket))
 		return x, err

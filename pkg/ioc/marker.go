@@ -68,6 +68,8 @@ func (e *FileEngine) judge(m marker) error {
 	case m.Pool != e.cfg.Pool:
 		return dirError(CodeForeign, e.cfg.Dir, fmt.Sprintf(
 			"it belongs to StoragePool %q, not %q; give each pool a directory of its own", m.Pool, e.cfg.Pool))
+	case m.Engine != e.cfg.engine():
+		return dirError(CodeForeign, e.cfg.Dir, "either it was first used with the engine ZFS, or the StoragePool has that engine now; create the StoragePool again as it was")
 	case m.Node != e.cfg.Node:
 		return dirError(CodeForeign, e.cfg.Dir, fmt.Sprintf(
 			"it was created on node %q, this is %q; mount this node's own disk, or if the node was renamed, run: "+
@@ -94,6 +96,9 @@ func (e *FileEngine) firstUse() error {
 	m := marker{
 		Format: markerFormat, Version: formatVersion, PoolID: cmp.Or(e.cfg.NewID, newUUID()),
 		Pool: e.cfg.Pool, Node: e.cfg.Node, Created: time.Now().UTC().Truncate(time.Second),
+	}
+	if m.Engine = e.cfg.engine(); m.Engine != "" {
+		m.Version = zvolsVersion
 	}
 	if err := replaceFile(e.dir, fileNames{tmp: markerTmp, final: markerName}, encode(m)); err != nil {
 		return ioError("pool directory "+e.cfg.Dir, "cannot write "+markerName, err)

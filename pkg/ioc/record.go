@@ -13,7 +13,9 @@ const (
 	markerFormat  = "cask-pool"
 	recordFormat  = "cask-extent"
 	formatVersion = 1
-	maxRecord     = 4 << 10 // bytes of a marker or record
+	// zvolsVersion is that of a marker with an engine. Earlier releases would see empty extents there.
+	zvolsVersion = 2
+	maxRecord    = 4 << 10 // bytes of a marker or record
 )
 
 // marker is the content of cask-pool.json.
@@ -23,6 +25,7 @@ type marker struct {
 	PoolID  string    `json:"poolID"`
 	Pool    string    `json:"pool"`
 	Node    string    `json:"node"`
+	Engine  string    `json:"engine,omitempty"`
 	Created time.Time `json:"created"`
 }
 
@@ -53,6 +56,7 @@ func decode(b []byte, format string, into any) error {
 	var head struct {
 		Format  string `json:"format"`
 		Version int    `json:"version"`
+		Engine  string `json:"engine"`
 	}
 	if len(b) > maxRecord {
 		return fmt.Errorf("%w: longer than %d bytes", errNotRecord, maxRecord)
@@ -63,7 +67,8 @@ func decode(b []byte, format string, into any) error {
 	if head.Format != format || head.Version < 1 {
 		return fmt.Errorf("%w: format %.20q version %d, want %q", errNotRecord, head.Format, head.Version, format)
 	}
-	if head.Version > formatVersion {
+	hasZvols := format == markerFormat && head.Version == zvolsVersion && head.Engine != ""
+	if head.Version > formatVersion && !hasZvols {
 		return fmt.Errorf("version %d: %w", head.Version, errNewer)
 	}
 	return strict(bytes.NewReader(b), into)

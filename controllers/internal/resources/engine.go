@@ -17,6 +17,9 @@ const workDir = "/run/cask"
 
 // withEngine adds what the pod of an IO container needs for more than files in a directory.
 func withEngine(pod corev1.PodSpec, spec v1alpha1.StoragePoolSpec) corev1.PodSpec {
+	if spec.Engine == v1alpha1.EngineZFS {
+		return withNodeZFS(pod)
+	}
 	if spec.Devices == nil && spec.Engine != v1alpha1.EngineVhostUser {
 		return pod
 	}
@@ -38,6 +41,17 @@ func withEngine(pod corev1.PodSpec, spec v1alpha1.StoragePoolSpec) corev1.PodSpe
 		c.Env = append(c.Env, corev1.EnvVar{Name: "SPDK_PROTOCOL", Value: spec.SPDK.Protocol}) // a change restarts the pod
 		addSPDK(&pod, *spec.SPDK, mounts)
 	}
+	return pod
+}
+
+// withNodeZFS lets the IO container run the node's zfs, in the root directory of the node's first
+// process. A hostPath of that directory would also hold the mounts of all pods.
+func withNodeZFS(pod corev1.PodSpec) corev1.PodSpec {
+	pod.HostPID = true
+	c := &pod.Containers[0]
+	c.SecurityContext = privileged()
+	c.SecurityContext.ReadOnlyRootFilesystem = ptr.To(true)
+	c.Resources.Limits = nil // the kernel charges it for the work of its commands
 	return pod
 }
 

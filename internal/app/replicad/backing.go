@@ -9,7 +9,6 @@ import (
 	"github.com/cask-storage/cask/pkg/ioc"
 	"github.com/cask-storage/cask/pkg/replica"
 	"github.com/cask-storage/cask/pkg/store"
-	"github.com/cask-storage/cask/pkg/store/zvol"
 	"github.com/cask-storage/cask/pkg/vhostuser"
 )
 
@@ -18,8 +17,10 @@ func (c Config) back(ctx context.Context, cfg *replica.Config) error {
 	if dir := cmp.Or(c.Place, c.PoolDir); dir != "" {
 		cfg.Turns = ioc.Turns{Dir: dir}
 	}
+	name := replica.ExtentName(c.Identity)
+	z := c.zvols(ctx, name)
 	if c.Dataset != "" {
-		cfg.Backing = c.zvols(ctx)
+		cfg.Backing = z
 		return nil
 	}
 	engine, err := c.engine(ctx)
@@ -27,8 +28,19 @@ func (c Config) back(ctx context.Context, cfg *replica.Config) error {
 		return err
 	}
 	x := replica.Extents{
-		Ctx: ctx, Engine: engine, Dir: c.PoolDir, Name: replica.ExtentName(c.Identity), Log: c.Log,
-		OpenStore: c.OpenStore, CreateStore: c.CreateStore,
+		Ctx: ctx, Engine: engine, Dir: c.PoolDir, Name: name, Log: c.Log,
+		OpenStore: func(path string) (store.Store, error) {
+			if filepath.Ext(path) == ioc.ZvolSuffix {
+				return z.Open()
+			}
+			return c.OpenStore(path)
+		},
+		CreateStore: func(path string, size uint64) (store.Store, error) {
+			if filepath.Ext(path) == ioc.ZvolSuffix {
+				return z.Create(size)
+			}
+			return c.CreateStore(path, size)
+		},
 	}
 	if c.Place != "" {
 		x.Dir = ioc.HandlesDir
@@ -40,10 +52,10 @@ func (c Config) back(ctx context.Context, cfg *replica.Config) error {
 // engine is the IO container, or the pool directory itself.
 func (c Config) engine(ctx context.Context) (ioc.Engine, error) {
 	if c.Place != "" {
-		return &ioc.Handles{Client: ioc.Client{Socket: filepath.Join(c.Place, ioc.SocketName)}}, nil
+		return &ioc.Handles{Client: c.client()}, nil
 	}
 	if c.Socket != "" {
-		return ioc.Client{Socket: c.Socket}, nil
+		return c.client(), nil
 	}
 	dir, err := filepath.Abs(c.PoolDir)
 	if err != nil {
@@ -58,34 +70,13 @@ func (c Config) BackEnd(life context.Context, path string) vhostuser.Source {
 	if place, _ := filepath.Abs(c.Place); path != place {
 		return nil
 	}
-	return qsd.Source{Life: life, Engine: ioc.Client{Socket: filepath.Join(c.Place, ioc.SocketName)}, Name: replica.ExtentName(c.Identity)}
+	return qsd.Source{Life: life, Engine: c.client(), Name: replica.ExtentName(c.Identity)}
 }
 
-// zvols is a Backing on the ZFS of the node's kernel. The volume takes the space that it
-// needs from the whole pool.
-type zvols struct {
-	Config
-	ctx     context.Context // ends the wait for a device
-	options zvol.Options
-}
-
-func (c Config) zvols(ctx context.Context) zvols {
-	return zvols{c, ctx, zvol.Options{Dataset: c.Dataset + "/" + replica.ExtentName(c.Identity), BlockSize: c.BlockSize, Compression: c.Compression}}
-}
-
-// Open implements replica.Backing.
-func (z zvols) Open() (store.Store, error) { return z.opened(zvol.Open(z.ctx, z.options)) }
-
-// Create implements replica.Backing.
-func (z zvols) Create(size uint64) (store.Store, error) {
-	z.options.Size = size
-	return z.opened(zvol.Create(z.ctx, z.options))
-}
-
-func (z zvols) opened(s *zvol.Store, err error) (store.Store, error) {
-	if err != nil {
-		return nil, err
+// client reaches the IO container.
+func (c Config) client() ioc.Client {
+	if c.Place != "" {
+		return ioc.Client{Socket: filepath.Join(c.Place, ioc.SocketName)}
 	}
-	z.Log.Info("zvol is open", "dataset", z.options.Dataset, "blockSize", s.Info().BlockSize)
-	return s, nil
+	return ioc.Client{Socket: c.Socket}
 }

@@ -27,9 +27,7 @@ func (c Config) Inspect(ctx context.Context, extent string, view Viewer) inspect
 	r := inspection.Report{Extent: extent}
 	cut := max(strings.LastIndexByte(extent, '-'), 0)
 	id := replica.Identity{Volume: extent[:cut], Replica: strings.TrimPrefix(extent[cut:], "-")}
-	err := c.withExtent(ctx, extent, func(path string, backEnd vhostuser.Source) error {
-		return view(path, backEnd, func(v store.View) error { return fillReport(&r, v, id) })
-	})
+	err := c.viewExtent(ctx, extent, view, func(v store.View) error { return fillReport(&r, v, id) })
 	if err != nil {
 		damaged := errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrTruncated) || errors.Is(err, store.ErrNotFound)
 		var missing store.KeyError
@@ -39,28 +37,31 @@ func (c Config) Inspect(ctx context.Context, extent string, view Viewer) inspect
 	return r
 }
 
-func (c Config) withExtent(ctx context.Context, extent string, use func(string, vhostuser.Source) error) error {
+func (c Config) viewExtent(ctx context.Context, extent string, view Viewer, look func(store.View) error) error {
 	if c.Socket == "" {
-		return use(filepath.Join(c.PoolDir, "extents", extent+".img"), nil)
+		return view(filepath.Join(c.PoolDir, "extents", extent+".img"), nil, look)
 	}
 	engine := ioc.Client{Socket: c.Socket}
 	x, err := engine.Open(ctx, extent)
 	if err != nil {
 		return err
 	}
+	if x.Access.Protocol == ioc.Zvol {
+		return c.zvols(ctx, extent).inspect(look)
+	}
 	if x.Access.Protocol != "" {
 		lock, err := os.MkdirTemp("", "inspect")
 		if err != nil {
 			return err
 		}
-		return errors.Join(use(lock, qsd.Source{Life: ctx, Engine: engine, Name: extent}), os.Remove(lock))
+		return errors.Join(view(lock, qsd.Source{Life: ctx, Engine: engine, Name: extent}, look), os.Remove(lock))
 	}
 	_, f, err := engine.Handle(ctx, extent)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return use(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), nil)
+	return view(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), nil, look)
 }
 
 func fillReport(r *inspection.Report, v store.View, id replica.Identity) error {

@@ -35,6 +35,14 @@ func (k DiskKeys) Load() (all diskkey.Ring, err error) {
 	return all, err
 }
 
+// AdviseOnKey adds the next step to the error of an open that lacked a key. unusable is Load's error.
+func AdviseOnKey(err, unusable error) error {
+	if !errors.Is(err, store.ErrKey) {
+		return err
+	}
+	return errors.Join(fmt.Errorf("%w; add that key to the volume's Secret, or to --disk-keys", err), unusable)
+}
+
 // Rekeyer is an encrypted store.
 type Rekeyer interface {
 	KeyID() string

@@ -40,10 +40,14 @@ type Config struct {
 	WaitsForSpace func() bool
 
 	// Dataset is a dataset of the node's own ZFS, below which the volume is kept
-	// instead, with this compression and record size.
-	Dataset     string
+	// instead.
+	Dataset string
+
+	// These describe a new volume. DiskKeys also open an existing one.
 	Compression string
 	BlockSize   uint32
+	Deduplicate bool
+	DiskKeys    DiskKeys
 
 	Log *slog.Logger
 }

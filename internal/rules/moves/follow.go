@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/placement"
 )
 
 // FollowAfter is how long a volume must be attached to a node before a replica follows.
@@ -53,7 +54,7 @@ func (s *survey) choosePool(v *v1alpha1.Volume, node string) (best *poolSurvey) 
 	room := func(p *poolSurvey) int64 { return p.sites[node].bestDisk().available }
 	for i := range s.Pools {
 		p := s.pools[s.Pools[i].Name]
-		if at := p.sites[node]; at == nil || !at.accepts(copySize(v)) || !mayUse(v, p.StoragePool) {
+		if at := p.sites[node]; at == nil || !at.accepts(copySize(v)) || !placement.MayUse(&v.Spec, p.StoragePool) {
 			continue
 		}
 		if best == nil || room(p) > room(best) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/internal/rules/placement"
 )
 
 // Plan evens out the usage of a pool's nodes: the share of their space that replicas reserve.
@@ -82,7 +83,7 @@ func (s *survey) newBalancer(pool *poolSurvey, tolerancePercent int32) *balancer
 		b.nodes = append(b.nodes, byName[name])
 	}
 	for i := range s.Volumes {
-		if !mayUse(&s.Volumes[i], pool.StoragePool) || s.whyStays(&s.Volumes[i]) != "" {
+		if !placement.MayUse(&s.Volumes[i].Spec, pool.StoragePool) || s.whyStays(&s.Volumes[i]) != "" {
 			continue
 		}
 		v := s.Volumes[i]

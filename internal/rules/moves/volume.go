@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/members"
@@ -83,15 +81,6 @@ func copySize(v *v1alpha1.Volume) int64 {
 		reserved = max(reserved, r.ReservedBytes)
 	}
 	return placement.Copy(placement.BaseExtent(v), reserved)
-}
-
-// mayUse reports whether a volume may get new replicas in a pool.
-func mayUse(v *v1alpha1.Volume, pool *v1alpha1.StoragePool) bool {
-	if v.Spec.PoolSelector == nil {
-		return v.Spec.Pool == "" || v.Spec.Pool == pool.Name
-	}
-	selector, err := metav1.LabelSelectorAsSelector(v.Spec.PoolSelector)
-	return err == nil && selector.Matches(labels.Set(pool.Labels))
 }
 
 // isDegraded does not count the new replica of a move, which is behind for a while.

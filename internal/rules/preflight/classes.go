@@ -10,6 +10,7 @@ import (
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/internal/rules/findings"
+	"github.com/cask-storage/cask/internal/rules/placement"
 	"github.com/cask-storage/cask/internal/rules/settings"
 )
 
@@ -87,7 +88,7 @@ func countPlaces(s *State, c class) (count int, known bool) {
 	}
 	names := map[string]bool{}
 	for _, p := range s.Pools {
-		if (c.spec.Pool == "" || c.spec.Pool == p.Name) && selects(c.spec.PoolSelector, p.Labels) {
+		if placement.MayUse(&c.spec, &p) {
 			for _, name := range listOpenNodes(&p) {
 				names[name] = true
 			}

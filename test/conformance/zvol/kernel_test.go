@@ -25,8 +25,8 @@ const outages = 3
 // its process, or of the machine, it is at a place that it was at.
 func TestKernel(t *testing.T) {
 	dir := t.TempDir()
-	program, disk := filepath.Join(dir, "zvol.test"), filepath.Join(dir, "disk")
-	build := exec.Command("go", "test", "-tags", "conformance", "-c", "-o", program, "github.com/cask-storage/cask/pkg/store/zvol")
+	programs, disk := []string{filepath.Join(dir, "zvol.test"), filepath.Join(dir, "zvols.test")}, filepath.Join(dir, "disk")
+	build := exec.Command("go", "test", "-tags", "conformance", "-c", "-o", dir, "../../../pkg/store/zvol", "../../../internal/pool/zvols")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -40,7 +40,7 @@ func TestKernel(t *testing.T) {
 	flushed := uint64(0)
 	for stage := range outages + 1 {
 		vars := fmt.Sprintf("STAGE=%d LAST=%d SEED=%d FLUSHED=%d ROUNDS=%s\n", stage, outages, 100+stage-1, flushed, rounds)
-		g := vmtest.Guest{T: t, Job: vars + job, ZFS: true, Disks: []string{disk}, Files: []string{program}, Least: 4}
+		g := vmtest.Guest{T: t, Job: vars + job, ZFS: true, Disks: []string{disk}, Files: programs, Least: 4}
 		left := 5 + rand.Intn(40) // flushes until power is lost
 		g.Ask = func(what string) {
 			if _, err := fmt.Sscanf(what, "FLUSHED %d", &flushed); err != nil {

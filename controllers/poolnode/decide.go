@@ -185,13 +185,14 @@ func reasonOf(c ioc.Code) string {
 }
 
 // worthReporting limits status writes to real changes. Free space counts as changed when it has
-// moved by more than 1% of the capacity.
+// moved by more than 1% of the capacity. So does the capacity, which varies on ZFS.
 func worthReporting(old, now v1alpha1.PoolNode) bool {
 	same := old.Name == now.Name && old.Ready == now.Ready && old.Handles == now.Handles && old.PoolID == now.PoolID &&
 		old.Reason == now.Reason && old.Message == now.Message && old.Extents == now.Extents &&
-		old.Capacity.Equal(now.Capacity) && old.Promised.Equal(now.Promised) && equality.Semantic.DeepEqual(old.Search, now.Search)
+		old.Promised.Equal(now.Promised) && equality.Semantic.DeepEqual(old.Search, now.Search)
 	step := now.Capacity.Value() / 100
-	return !same || !slices.EqualFunc(old.AllDisks(), now.AllDisks(), isDiskUnchanged) || distance(old.Free, now.Free) > step || distance(old.Available, now.Available) > step
+	return !same || !slices.EqualFunc(old.AllDisks(), now.AllDisks(), isDiskUnchanged) ||
+		max(distance(old.Capacity, now.Capacity), distance(old.Free, now.Free), distance(old.Available, now.Available)) > step
 }
 
 func distance(a, b resource.Quantity) int64 {

@@ -172,7 +172,7 @@ func (s *Server) releaseRoom() {
 	size, kept, known := c.neededRoom()
 	trimmer, canTrim := c.store.(interface{ TrimAll() })
 	s.mu.Unlock()
-	if !known || !canTrim || !r.due(kept) {
+	if !known || !r.due(kept) {
 		return
 	}
 	c.mu.Lock()
@@ -182,7 +182,7 @@ func (s *Server) releaseRoom() {
 	if err != nil {
 		s.log.Debug("cannot give room back to the pool", "err", err)
 	}
-	if r.note(answer, err) {
+	if r.note(answer, err) && canTrim {
 		trimmer.TrimAll()
 	}
 }

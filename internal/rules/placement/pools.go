@@ -26,8 +26,8 @@ func Exclusion(s *v1alpha1.VolumeSpec, pool *v1alpha1.StoragePool) string {
 	switch {
 	case pool.Spec.Engine != v1alpha1.EngineZFS:
 		return ""
-	case s.Pool == "" && s.PoolSelector == nil:
-		return "engine ZFS, which a class must choose with pool or poolSelector"
+	case s.Pool == "": // replicas on two engines are compared very slowly
+		return "engine ZFS, which a class must name with the parameter pool"
 	case s.Deduplication:
 		return "engine ZFS, which has no deduplication"
 	}

@@ -19,7 +19,7 @@ func TestMayUse(t *testing.T) {
 		"any pool":     {v1alpha1.VolumeSpec{}, true, false},
 		"its name":     {v1alpha1.VolumeSpec{Pool: "p"}, true, true},
 		"another name": {v1alpha1.VolumeSpec{Pool: "q"}, false, false},
-		"its labels":   {v1alpha1.VolumeSpec{PoolSelector: labels("fast")}, true, true},
+		"its labels":   {v1alpha1.VolumeSpec{PoolSelector: labels("fast")}, true, false},
 		"other labels": {v1alpha1.VolumeSpec{PoolSelector: labels("slow")}, false, false},
 		"deduplicated": {v1alpha1.VolumeSpec{Pool: "p", AtRest: v1alpha1.AtRest{Deduplication: true}}, true, false},
 	} {

@@ -34,18 +34,18 @@ const (
 	maxIO   = 1 << 20
 )
 
-// openZvol opens vol or log. One that is not there must not look like a volume that never existed.
+// openZvol opens vol or log.
 func (d Dataset) openZvol(ctx context.Context, name string, viewing bool) (*os.File, error) {
 	flags := unix.O_RDWR
 	if viewing {
 		flags = readOnly
 	}
-	return d.Node.openDevice(ctx, d.Name+"/"+name, flags|exclusive, store.ErrIO)
+	return d.Node.openDevice(ctx, d.Name+"/"+name, flags|exclusive)
 }
 
 // openDevice opens the device of a zvol or a snapshot. It appears some time after the zvol or
-// snapshot was made. If it does not, the error is of class absent.
-func (n Node) openDevice(ctx context.Context, name string, flags int, absent error) (*os.File, error) {
+// snapshot was made. One that does not must not look as if it had never existed.
+func (n Node) openDevice(ctx context.Context, name string, flags int) (*os.File, error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	for {
@@ -57,7 +57,7 @@ func (n Node) openDevice(ctx context.Context, name string, flags int, absent err
 			return nil, fmt.Errorf("device of %s: another process has it, or LVM on the node; end that first: %w", name, store.ErrInUse)
 		}
 		if !wait(ctx) {
-			return nil, fmt.Errorf("device of %s: %w: is volmode or snapdev changed? %w", name, absent, err)
+			return nil, fmt.Errorf("device of %s: %w: is volmode or snapdev changed? %w", name, store.ErrIO, err)
 		}
 	}
 }

@@ -68,6 +68,14 @@ func (c client) ChangeKey(k diskkey.Key) error {
 	return c.change(request{Op: opChangeKey, Keys: []string{k.Text()}})
 }
 
+// SyncIfScarce implements upkeep. It tries to connect only once.
+func (c client) SyncIfScarce() error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
+	cancel()
+	_, err := c.send(ctx, request{Op: opSyncIfScarce})
+	return err
+}
+
 // Usage implements upkeep.
 func (c client) Usage() (usage, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, usageTimeout)

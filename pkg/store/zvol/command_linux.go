@@ -26,37 +26,43 @@ type Node struct {
 // commandPaths are where distributions install zfs. PATH cannot be searched below another root.
 var commandPaths = []string{"/usr/sbin/zfs", "/sbin/zfs", "/usr/local/sbin/zfs", "/usr/bin/zfs", "/usr/local/bin/zfs", "/run/current-system/sw/bin/zfs"}
 
-// run returns the rows of the output of zfs. Its errors are of class store.ErrIO: zfs has none.
+// run returns the rows of the output of zfs.
 func (n Node) run(arg ...string) ([][]string, error) { return n.runWithInput("", arg...) }
 
 func (n Node) runWithInput(input string, arg ...string) (rows [][]string, err error) {
-	out, err := n.execute(input, arg)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
+	out, complaint, err := n.execute(input, arg)
+	if err == nil && arg[0] == "list" && strings.Contains(complaint, "cannot") {
+		err = errors.New("the list is not complete") // zfs ends with status 0 then
 	}
 	if err != nil {
-		return nil, fmt.Errorf("zfs %s: %w: %w", strings.Join(arg, " "), store.ErrIO, err)
+		class := store.ErrIO
+		if strings.Contains(complaint, "out of space") || strings.Contains(complaint, "quota exceeded") {
+			class = store.ErrNoSpace
+		}
+		return nil, fmt.Errorf("zfs %s: %w: %w: %s", strings.Join(arg, " "), class, err, strings.TrimSpace(complaint))
 	}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		rows = append(rows, strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 	}
 	return rows, nil
 }
 
 // execute is never interrupted: it would not be known whether the change was made.
-func (n Node) execute(input string, arg []string) ([]byte, error) {
+func (n Node) execute(input string, arg []string) (stdout, stderr string, err error) {
 	paths := commandPaths
 	if n.Root == "" {
 		paths = []string{"zfs"}
 	}
 	for _, path := range paths {
+		var out, complaint strings.Builder
 		cmd := exec.Command(path, arg...)
-		cmd.Stdin, cmd.Dir, cmd.SysProcAttr = strings.NewReader(input), "/", &syscall.SysProcAttr{Chroot: n.Root}
-		if out, err := cmd.Output(); !errors.Is(err, fs.ErrNotExist) {
-			return out, err
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &complaint
+		cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Chroot: n.Root}
+		if err := cmd.Run(); !errors.Is(err, fs.ErrNotExist) {
+			return out.String(), complaint.String(), err
 		}
 	}
-	return nil, fmt.Errorf("the node has none of %s; install the tools of ZFS on it", strings.Join(paths, ", "))
+	return "", "", fmt.Errorf("the node has none of %s; install the tools of ZFS on it", strings.Join(paths, ", "))
 }
 
 // insist repeats a command for a while, because udev opens each new device.

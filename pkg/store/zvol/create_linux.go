@@ -44,7 +44,7 @@ func (d Dataset) create(ctx context.Context, r request) error {
 	if err != nil {
 		return err
 	}
-	properties := []string{"canmount=off", "mountpoint=none", "sync=standard", "compression=" + r.Compression, propState + "=" + making}
+	properties := []string{"canmount=off", "mountpoint=none", "sync=standard", "checksum=on", "compression=" + r.Compression, propState + "=" + making}
 	passphrase := ""
 	if len(keys) > 0 {
 		properties = append(append(properties, "encryption=aes-256-gcm", propKey+"="+keys[0].ID()), passphraseProperties...)

@@ -73,7 +73,7 @@ func (d Dataset) perform(ctx context.Context, r request) (a answer, err error) {
 	case opOpen:
 		a.device, err = d.openZvol(ctx, r.Name, r.ReadOnly)
 	case opOpenSnapshot:
-		a.device, err = d.Node.openDevice(ctx, snapshot, readOnly, store.ErrNotFound)
+		a.device, err = d.Node.openDevice(ctx, snapshot, readOnly)
 	case opSnapshot:
 		_, err = d.Node.run("snapshot", "-o", fmt.Sprint(propID, "=", r.ID), "-o", fmt.Sprint(propSeq, "=", r.Seq), snapshot)
 	case opSnapshots:
@@ -88,6 +88,8 @@ func (d Dataset) perform(ctx context.Context, r request) (a answer, err error) {
 		err = d.changeKey(r.Keys)
 	case opUsage:
 		a.Usage, err = d.readUsage()
+	case opSyncIfScarce:
+		err = d.syncIfScarce()
 	default:
 		err = fmt.Errorf("operation %.40q is not known; upgrade the IO container: %w", r.Op, store.ErrFormat)
 	}
@@ -139,6 +141,17 @@ func (d Dataset) readUsage() (u usage, err error) {
 		}
 	}
 	return u, err
+}
+
+// scarceBelow is twice the most that ZFS keeps unwritten by default, in bytes.
+const scarceBelow = 8 << 30
+
+func (d Dataset) syncIfScarce() error {
+	u, err := d.readUsage()
+	if err == nil && u.Available < scarceBelow {
+		_, err = d.Node.run("set", propState+"="+ready, d.Name) // it returns when its TXG is synced
+	}
+	return err
 }
 
 // parseNumber returns 0 for a property that is not set.

@@ -2,9 +2,11 @@ package zvol
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/block"
+	"github.com/cask-storage/cask/pkg/store"
 )
 
 // device is a zvol or a snapshot of one. Any number of goroutines may call ReadAt at any time.
@@ -37,10 +39,13 @@ type node interface {
 	Resize(size uint64) error // of vol; what is beyond the size is lost
 }
 
-// upkeep is what a store asks of ZFS that does not concern its content. Any goroutine may call it.
+// upkeep is what a store asks of ZFS about space and keys. Any goroutine may call it.
 type upkeep interface {
 	ChangeKey(k diskkey.Key) error
 	Usage() (usage, error)
+	// SyncIfScarce syncs a TXG if little space is left. ZFS drops an intent log that it has no
+	// space to replay, so a flush of vol is not enough then.
+	SyncIfScarce() error
 }
 
 // taken is a snapshot of vol in ZFS.
@@ -56,6 +61,22 @@ type machine struct {
 	node     node
 	upkeep   upkeep
 	keyID    string // that has opened it; empty: it is not encrypted
+}
+
+// fullBelow is the available space at which ZFS may refuse a change, in bytes.
+const fullBelow = 128 << 20
+
+// explain corrects the class of an I/O error: the block layer also says EIO for a quota. A target
+// waits for a replica that is full, but may give up the writes of one that is broken.
+func (m machine) explain(err error) error {
+	if !errors.Is(err, store.ErrIO) {
+		return err
+	}
+	u, unknown := m.upkeep.Usage()
+	if unknown == nil && u.Available < fullBelow {
+		return fmt.Errorf("%w: the zpool is full, or a quota is reached: %w", store.ErrNoSpace, err)
+	}
+	return errors.Join(err, unknown)
 }
 
 // close closes the devices, log first. The last close of a zvol commits its intent log, and

@@ -60,5 +60,5 @@
 //
 // # Concurrency
 //
-// As store.Store. The order of locks is life, past.use, mu, past.mu. There are no goroutines.
+// As store.Store. The order of locks is life, past.use, mu, past.mu. Only a scrub has a goroutine.
 package zvol

@@ -26,12 +26,13 @@ type fake struct {
 	synced [2]int   // how many pieces of order are in the intent log of each device; those of the other device do not count
 	snaps  []fakeSnapshot
 
-	steps int // changes so far
-	cut   int // the step at which the machine stops, 0: never
-	dead  bool
-	inUse bool
-	full  bool // vol has no space
-	keyID string
+	steps  int // changes so far
+	cut    int // the step at which the machine stops, 0: never
+	dead   bool
+	inUse  bool
+	full   bool // vol has no space
+	scarce bool // the zpool is nearly full
+	keyID  string
 }
 
 const (
@@ -423,5 +424,19 @@ func (f *fake) ChangeKey(k diskkey.Key) error {
 func (f *fake) Usage() (usage, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return usage{Used: uint64(len(f.now[volDisk].pages)) * pieceLen}, nil
+	u := usage{Used: uint64(len(f.now[volDisk].pages)) * pieceLen}
+	if !f.scarce {
+		u.Available = 1 << 40
+	}
+	return u, nil
+}
+
+// SyncIfScarce implements upkeep.
+func (f *fake) SyncIfScarce() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.scarce && !f.dead {
+		f.sync()
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package zvol
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -27,6 +28,9 @@ func (s *Store) Freeze() (store.Frozen, error) {
 		return nil, err
 	}
 	defer s.leave()
+	for name := range s.thawed.Range {
+		_ = s.destroyFrozen(name.(string)) // it stays noted
+	}
 	s.frozen++
 	f := &frozen{s: s, info: s.Info(), x: taken{name: fmt.Sprint(frozenName, s.frozen), id: frozenID + s.frozen, seq: uint64(s.st.mark)}}
 	if err := s.m.node.Snapshot(f.x); err != nil {
@@ -75,6 +79,9 @@ func (f *frozen) Digests(e block.Extent, piece uint64) ([]store.Digest, error) {
 		}
 		return nil
 	})
+	if errors.Is(err, store.ErrCorrupt) {
+		_ = f.s.BeginScrub() // it never fails. Its findings are repaired
+	}
 	if err != nil {
 		return nil, fmt.Errorf("frozen content of volume %s: %w", f.s.name, err)
 	}
@@ -142,8 +149,15 @@ func (f *frozen) Close() error {
 	if f.closed.Swap(true) {
 		return nil
 	}
-	if err := f.s.still(func() error { return f.s.m.node.Destroy(f.x.name) }); err != nil {
-		return fmt.Errorf("frozen content of volume %s: %w", f.s.name, err)
+	return f.s.destroyFrozen(f.x.name)
+}
+
+// destroyFrozen leaves what it cannot destroy to the next Freeze or Open.
+func (s *Store) destroyFrozen(name string) error {
+	if err := s.still(func() error { return s.m.node.Destroy(name) }); err != nil {
+		s.thawed.Store(name, true)
+		return fmt.Errorf("frozen content of volume %s: %w", s.name, err)
 	}
+	s.thawed.Delete(name)
 	return nil
 }

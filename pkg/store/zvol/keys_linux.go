@@ -45,9 +45,12 @@ func (d Dataset) unlock(texts []string) (keyID string, err error) {
 	if err != nil {
 		return "", err
 	}
-	arg := []string{"load-key", "-L", "prompt", d.Name}
-	if state.loaded {
-		arg = []string{"load-key", "-n", "-L", "prompt", d.Name}
+	arg := []string{"load-key", "-n", "-L", "prompt", d.Name}
+	if !state.loaded {
+		arg = []string{"load-key", "-L", "prompt", d.Name}
+		if err := d.checkRoomForReplay(); err != nil {
+			return "", err
+		}
 	}
 	var missing error = store.KeyError{ID: state.id}
 	for _, k := range keys {
@@ -62,6 +65,15 @@ func (d Dataset) unlock(texts []string) (keyID string, err error) {
 		}
 	}
 	return "", missing
+}
+
+// checkRoomForReplay protects the intent logs, which ZFS replays or drops when it gets their key.
+func (d Dataset) checkRoomForReplay() error {
+	u, err := d.readUsage()
+	if err == nil && u.Available < fullBelow {
+		err = fmt.Errorf("%s is unlocked when %d MiB are available for its last writes: %w", d.Name, fullBelow>>20, store.ErrNoSpace)
+	}
+	return err
 }
 
 // changeKey is one transaction in ZFS. The volume is unlocked.

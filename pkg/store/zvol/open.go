@@ -47,6 +47,7 @@ func open(name string, m machine) (*Store, error) {
 	if err == nil {
 		return s, nil
 	}
+	err = m.explain(err)
 	_ = m.close() // err is more important
 	return nil, fmt.Errorf("open volume %s: %w", name, err)
 }

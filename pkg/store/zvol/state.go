@@ -50,7 +50,11 @@ func (st *state) apply(r *record, read tables) error {
 		if seq == 0 {
 			seq = st.mark + 1
 		}
-		st.table.raise(r.extent, seq)
+		if r.kind == kind(store.Unmap) && r.seq != 0 {
+			st.table.raiseChanged(r.extent, seq)
+		} else {
+			st.table.raise(r.extent, seq)
+		}
 	case kind(store.Rebase):
 		base := min(r.base, r.seq)
 		st.table.rebase(base, r.seq)

@@ -10,7 +10,7 @@ import (
 	"github.com/cask-storage/cask/pkg/store"
 )
 
-// Store implements store.Store, and store.Comparer, Describer, Reporter and Sized.
+// Store implements store.Store, and store.Comparer, Describer, Reporter, Scrubber and Sized.
 type Store struct {
 	name      string // of the volume, for errors
 	m         machine
@@ -21,6 +21,8 @@ type Store struct {
 	actual []taken // the store's snapshots of vol, without those of frozen content
 	frozen uint64  // how many there were so far
 
+	thawed sync.Map // frozen content that could not be destroyed: its names
+
 	life   sync.RWMutex // each call holds it for reading, and Close for writing
 	closed bool         // guarded by life
 
@@ -30,6 +32,7 @@ type Store struct {
 
 	past  past
 	facts facts
+	scrub scrub
 }
 
 // maxBatch bounds one write to the log, in bytes. A single operation may be larger.
@@ -67,7 +70,7 @@ func (s *Store) fail(err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("volume %s: %w", s.name, err)
+	err = fmt.Errorf("volume %s: %w", s.name, s.m.explain(err))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed == nil {
@@ -225,6 +228,9 @@ func (s *Store) checkpoint(incarnation uint64) error {
 	}
 	if err := s.m.vol.Flush(); err != nil {
 		return fmt.Errorf("flush the content: %w", err)
+	}
+	if err := s.m.upkeep.SyncIfScarce(); err != nil && !errors.Is(err, store.ErrInUse) { // writes do not wait for the IO container
+		return err
 	}
 	return s.j.checkpoint(s.st, incarnation)
 }

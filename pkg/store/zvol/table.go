@@ -58,6 +58,16 @@ func (t *table) raise(e block.Extent, seq history.Seq) {
 	}
 }
 
+// raiseChanged is raise for an unmap, which leaves a region that has never changed as it is. So
+// the trim of a file system does not turn its free space into data.
+func (t *table) raiseChanged(e block.Extent, seq history.Seq) {
+	for i := e.Off >> t.shift; e.Len > 0 && i <= (e.End()-1)>>t.shift; i++ {
+		if t.seqs[i] != 0 {
+			t.seqs[i], t.away[i] = max(t.seqs[i], seq), true
+		}
+	}
+}
+
 // rebase makes everything that changed after base count as changed after seq.
 func (t *table) rebase(base, seq history.Seq) {
 	for i, c := range t.seqs {

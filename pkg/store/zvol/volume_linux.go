@@ -26,7 +26,7 @@ const DefaultBlockSize = 16 << 10
 // Access says how a process reaches a volume. With the zero value it runs zfs itself, as root.
 type Access struct {
 	// Connect returns a socket for one call, which Dataset.Serve answers in another process.
-	// Options.Dataset is then only a name for errors.
+	// It tries once even if ctx has ended. Options.Dataset is then only a name for errors.
 	Connect func(ctx context.Context) (*os.File, error)
 	// Keys open an encrypted volume. Create encrypts with the first one, if there is any.
 	Keys diskkey.Ring
@@ -81,7 +81,7 @@ func (a Access) client(ctx context.Context, o Options) client {
 	return client{ctx, func(ctx context.Context, r request) (answer, error) {
 		socket, err := a.Connect(ctx)
 		if err != nil {
-			return answer{}, classed("connect", err)
+			return answer{}, unanswered(r, err)
 		}
 		return exchange(ctx, socket, r)
 	}}

@@ -33,6 +33,7 @@ const (
 	opResize       = "resize"
 	opChangeKey    = "changeKey"
 	opUsage        = "usage"
+	opSyncIfScarce = "syncIfScarce"
 )
 
 const (
@@ -86,6 +87,11 @@ type remoteError struct {
 
 func (e remoteError) Error() string { return e.text }
 func (e remoteError) Unwrap() error { return e.class }
+
+// unanswered has the class of a failure that passes, because nothing is wrong with the data.
+func unanswered(r request, err error) error {
+	return remoteError{fmt.Sprintf("%s: the IO container has not answered: %v", r.Op, err), store.ErrInUse}
+}
 
 func answerError(err error) answer {
 	var missing store.KeyError
@@ -162,7 +168,7 @@ func exchange(ctx context.Context, socket *os.File, r request) (a answer, err er
 	}
 	if err != nil {
 		_ = device.Close() // it may be nil
-		return answer{}, classed(r.Op+": the IO container has not answered", err)
+		return answer{}, unanswered(r, err)
 	}
 	a.device = device
 	return a, a.err()

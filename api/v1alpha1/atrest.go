@@ -16,7 +16,7 @@ type AtRest struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	EncryptionKeySecret string `json:"encryptionKeySecret,omitempty"`
 	// Whether equal records of the volume and its snapshots are stored once. It is for archives:
-	// writes take several times as much CPU time. It needs a recordSize of at least 64Ki.
+	// writes take about ten times as much CPU time. It needs a recordSize of at least 64Ki.
 	// +optional
 	Deduplication bool `json:"deduplication,omitempty"`
 }

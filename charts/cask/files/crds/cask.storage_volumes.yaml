@@ -241,7 +241,7 @@ spec:
               deduplication:
                 description: |-
                   Whether equal records of the volume and its snapshots are stored once. It is for archives:
-                  writes take several times as much CPU time. It needs a recordSize of at least 64Ki.
+                  writes take about ten times as much CPU time. It needs a recordSize of at least 64Ki.
                 type: boolean
               durability:
                 default: flush

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -13,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/resources"
 	"github.com/cask-storage/cask/internal/sys/diskkey"
 	"github.com/cask-storage/cask/pkg/replication"
 )
@@ -69,12 +71,36 @@ func (g gatherer) proposeDiskKey(ctx context.Context, s *State) error {
 		return err
 	}
 	for i := range all.Items {
-		if v := &all.Items[i]; v.Spec.KeySecret() == v1alpha1.DefaultKeySecret && mayHaveEncryptedExtents(v) {
-			return nil
+		v := &all.Items[i]
+		if v.Spec.KeySecret() != v1alpha1.DefaultKeySecret {
+			continue
+		}
+		if unreported, err := g.mayHaveUnreportedKey(ctx, v); err != nil || unreported || mayHaveEncryptedExtents(v) {
+			return err
 		}
 	}
 	s.diskKeys.fresh = diskkey.Generate()
 	return nil
+}
+
+// mayHaveUnreportedKey reports whether a replica mounts the default Secret, and has not reported
+// yet. It creates its extent some seconds before that, or long before if its target fails.
+func (g gatherer) mayHaveUnreportedKey(ctx context.Context, v *v1alpha1.Volume) (bool, error) {
+	isDefaultSecret := func(m corev1.Volume) bool { return m.Secret != nil && m.Secret.SecretName == v1alpha1.DefaultKeySecret }
+	for _, r := range v.Status.Replicas {
+		if r.KeyID != "" {
+			continue
+		}
+		var d appsv1.Deployment
+		err := g.cache.Get(ctx, client.ObjectKey{Namespace: g.namespace, Name: resources.ReplicaName(v.Name, r.ID)}, &d)
+		if client.IgnoreNotFound(err) != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(d.Spec.Template.Spec.Volumes, isDefaultSecret) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func mayHaveEncryptedExtents(v *v1alpha1.Volume) bool {

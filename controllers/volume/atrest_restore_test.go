@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -9,8 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
 	"github.com/cask-storage/cask/pkg/replication"
@@ -26,15 +23,7 @@ func newAdoptedBench(t *testing.T) *bench {
 }
 
 func TestAdoptedExtentsGetNoNewKey(t *testing.T) {
-	b, scheme := newAdoptedBench(t), runtime.NewScheme()
-	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
-		t.Fatal(err)
-	}
-	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(b.s.Volume.DeepCopy()).Build()
-	if err := (gatherer{cache: c, api: c}).readDiskKeys(t.Context(), b.s); err != nil {
-		t.Fatal(err)
-	}
-	if b.s.diskKeys.fresh != "" {
+	if proposesDiskKey(t, newAdoptedBench(t)) {
 		t.Error("a new cask-disk-key is created although the adopted extents need the lost one")
 	}
 }

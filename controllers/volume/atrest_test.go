@@ -5,12 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
+	"github.com/cask-storage/cask/controllers/internal/scheme"
 )
 
 // reportKeys has the replicas that have not reported a key yet report this one.
@@ -114,17 +113,47 @@ func TestSleepingVolumeChangesItsKey(t *testing.T) {
 }
 
 func TestLostDefaultSecretIsNotCreatedAgain(t *testing.T) {
-	scheme := runtime.NewScheme()
-	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
-		t.Fatal(err)
-	}
 	encrypted := v1alpha1.VolumeSpec{AtRest: v1alpha1.AtRest{EncryptionAtRest: true}}
 	for id, created := range map[string]bool{"": true, v1alpha1.KeyIDNone: true, "a": false} {
-		c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(&v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Spec: encrypted,
+		c := fake.NewClientBuilder().WithScheme(scheme.New()).WithObjects(&v1alpha1.Volume{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Spec: encrypted,
 			Status: v1alpha1.VolumeStatus{Replicas: []v1alpha1.VolumeReplica{{ID: "r0", KeyID: id}}}}).Build()
 		s := &State{Volume: &v1alpha1.Volume{Spec: encrypted}}
 		if err := (gatherer{cache: c, api: c}).readDiskKeys(t.Context(), s); err != nil || (s.diskKeys.fresh != "") != created {
 			t.Errorf("another volume has the key %q: %v, a new key: %v", id, err, s.diskKeys.fresh != "")
 		}
+	}
+}
+
+// proposesDiskKey reports whether the default Secret would be created if it were missing.
+func proposesDiskKey(t *testing.T, b *bench) bool {
+	t.Helper()
+	objects := fake.NewClientBuilder().WithScheme(scheme.New()).WithObjects(b.s.Volume.DeepCopy())
+	for _, d := range b.s.Deployments {
+		objects.WithObjects(&d)
+	}
+	c, s := objects.Build(), &State{Volume: b.s.Volume}
+	if err := (gatherer{cache: c, api: c, namespace: b.settings.Namespace}).readDiskKeys(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	return s.diskKeys.fresh != ""
+}
+
+// A replica creates its extent some seconds before its target reports the key.
+func TestUnreportedExtentsGetNoNewKey(t *testing.T) {
+	b := newBench(t)
+	b.s.Volume.Spec.EncryptionAtRest, b.s.diskKeys.ids = true, []string{"a"}
+	b.serve()
+	if proposesDiskKey(t, b) {
+		t.Error("a new cask-disk-key is created although replicas have had the lost one")
+	}
+}
+
+// The replicas of a volume that is to be encrypted have not reported a key either.
+func TestPlainReplicasGetTheFirstKey(t *testing.T) {
+	b := newBench(t)
+	b.serve()
+	b.s.Volume.Spec.EncryptionAtRest = true
+	if !proposesDiskKey(t, b) {
+		t.Error("cask-disk-key is not created")
 	}
 }

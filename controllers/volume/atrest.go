@@ -173,7 +173,16 @@ func (k diskKeys) judge(secret string, replicas []v1alpha1.VolumeReplica) (reaso
 	case find(func(r v1alpha1.VolumeReplica) bool { return r.KeyID == "" }):
 		return reasonStarting, fmt.Sprintf("replica %s on %s has not reported its key yet", r.ID, r.Node)
 	}
+	if i := slices.IndexFunc(replicas, hasLeftUnreported); i >= 0 {
+		return v1alpha1.ReasonEncrypting, fmt.Sprintf("replica %s on %s has left without reporting a key, so its extent may not be encrypted; it is deleted when that node and its pool work",
+			replicas[i].ID, replicas[i].Node)
+	}
 	return "", ""
+}
+
+// hasLeftUnreported is true also for a replica that left before the volume was to be encrypted.
+func hasLeftUnreported(r v1alpha1.VolumeReplica) bool {
+	return r.Releasing && !r.Released && r.KeyID == ""
 }
 
 // lacks reports whether a replica is known to need a key that the Secret does not have.

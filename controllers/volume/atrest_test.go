@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -156,4 +157,18 @@ func TestPlainReplicasGetTheFirstKey(t *testing.T) {
 	if !proposesDiskKey(t, b) {
 		t.Error("cask-disk-key is not created")
 	}
+}
+
+// The extent of a replica that was replaced earlier waits for its deletion while its node is down.
+func TestReplacedReplicaMayBePlain(t *testing.T) {
+	b := newEncryptedBench(t)
+	st := &b.s.Volume.Status
+	b.s.Nodes = append(b.s.Nodes, testNode("down", corev1.ConditionFalse))
+	st.Replicas = append(st.Replicas, v1alpha1.VolumeReplica{ID: "r9", Node: "down", Pool: "pool", Leaving: LeavingNodeLost, Releasing: true})
+	b.settle()
+	b.condition(v1alpha1.ConditionEncrypted, v1alpha1.ReasonEncrypting)
+	b.wantIDs("r0 r1 r2", "r9")
+	b.s.Volume.Status.Replicas[3].Released = true
+	b.settle()
+	b.condition(v1alpha1.ConditionEncrypted, "Encrypted")
 }

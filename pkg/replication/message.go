@@ -166,6 +166,20 @@ func (c Code) String() string {
 	return fmt.Sprintf("Code%d", uint8(c))
 }
 
+// ParseCode is the reverse of Code.String, for the codes that have a name.
+func ParseCode(reason string) (Code, bool) {
+	for c := range Code(len(codeNames)) {
+		if codeNames[c] == reason {
+			return c, true
+		}
+	}
+	return OK, false
+}
+
+// IsTransient reports whether a replica that has failed with this code still has its data, and
+// can work again when the cause is gone.
+func (c Code) IsTransient() bool { return c == ErrNoSpace || c == ErrBusy || c == ErrKey }
+
 // Membership is what a replica is to its volume.
 type Membership uint8
 

@@ -35,7 +35,7 @@ func (p *peer) lastBegunEpoch() history.Epoch {
 // hasTransientFailure reports whether the replica has failed only temporarily. It still has its
 // data.
 func (p *peer) hasTransientFailure() bool {
-	return p.state == failed && (p.reason == replication.ErrNoSpace || p.reason == replication.ErrBusy || p.reason == replication.ErrKey)
+	return p.state == failed && p.reason.IsTransient()
 }
 
 // position is that of the newest operation that the replica has, or has kept.

@@ -72,7 +72,7 @@ func (p *planner) findLost(plan *Volume) (lost []string) {
 
 func (p *planner) whyLost(volume string, r v1alpha1.VolumeReplica) string {
 	i := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == r.Node })
-	passing := slices.Contains([]string{replication.ErrNoSpace.String(), replication.ErrBusy.String(), replication.ErrKey.String()}, r.Reason)
+	code, _ := replication.ParseCode(r.Reason) // an unknown reason is not transient
 	switch {
 	case p.leavesOut(volume+"-"+r.ID, r.Node):
 		return "--without names it"
@@ -82,7 +82,7 @@ func (p *planner) whyLost(volume string, r v1alpha1.VolumeReplica) string {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	}):
 		return "its node is not ready"
-	case r.State == v1alpha1.ReplicaFailed && !passing:
+	case r.State == v1alpha1.ReplicaFailed && !code.IsTransient():
 		return "it has failed: " + r.Reason
 	case p.isDiskLost(r):
 		return "its disk is lost"

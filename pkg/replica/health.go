@@ -65,11 +65,17 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descScrubEnded, ended)
 }
 
+// storeAs returns the replica's store, if it has one that implements T. It locks Server.mu.
+func storeAs[T any](s *Server) (T, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x, ok := s.core.store.(T)
+	return x, ok
+}
+
 // space returns false when the replica has no store, or one without an extent.
 func (s *Server) space() (store.Space, bool) {
-	s.mu.Lock()
-	x, ok := s.core.store.(store.Sized)
-	s.mu.Unlock()
+	x, ok := storeAs[store.Sized](s)
 	if !ok {
 		return store.Space{}, false
 	}

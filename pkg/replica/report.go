@@ -34,9 +34,7 @@ func (s *Server) answerReport(flags uint8) [][]byte {
 
 func (s *Server) gatherReport() {
 	defer s.reports.gathering.Store(false)
-	s.mu.Lock()
-	x, ok := s.core.store.(store.Reporter)
-	s.mu.Unlock()
+	x, ok := storeAs[store.Reporter](s)
 	if !ok {
 		return
 	}

@@ -68,9 +68,7 @@ func (s *Server) ScrubStatus() (store.ScrubStatus, bool) {
 }
 
 func (s *Server) scrubber() store.Scrubber {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	x, _ := s.core.store.(store.Scrubber)
+	x, _ := storeAs[store.Scrubber](s)
 	return x
 }
 
@@ -100,9 +98,7 @@ func (s *Server) scrub(ctx context.Context) {
 // checkStore has the replica fail when its store has failed, even if no call has
 // noticed that yet.
 func (s *Server) checkStore() {
-	s.mu.Lock()
-	x, ok := s.core.store.(store.Checker)
-	s.mu.Unlock()
+	x, ok := storeAs[store.Checker](s)
 	if !ok {
 		return
 	}

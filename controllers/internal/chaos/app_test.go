@@ -25,6 +25,9 @@ type app struct {
 	acked     int    // writes
 	wrote     time.Time
 
+	encrypted, deduplicated bool // as it was asked for
+	minVoters               int  // that it must keep while it is being encrypted
+
 	node    string                  // that it is being attached to, or is
 	leaving bool                    // it is being detached
 	way     *publishcontext.Context // the result of the attachment; Kubernetes never asks again

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	allKinds   = "sharing,claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves,bin"
+	allKinds   = "keys,encryption,sharing,claims,snapshots,unprotected,objects,restore,adoption,nodes,upgrade,sleep,moves,bin"
 	shortKinds = "snapshots,unprotected,adoption" // the others wait for grace periods, replace many nodes or have cheaper tests
 )
 
@@ -40,6 +40,10 @@ func (w *world) operate(choices ...func()) {
 func (w *world) playRound(kind string) {
 	background := []func(){w.bounceOperator, w.bounceCSI, w.toggleApp, w.deletePod, w.editVolume}
 	switch kind {
+	case "keys":
+		w.playKeys(background)
+	case "encryption":
+		w.playEncryption()
 	case "sharing":
 		w.playSharing(background)
 	case "claims":
@@ -66,6 +70,7 @@ func (w *world) playRound(kind string) {
 	case "sleep":
 		w.whileAsleep(func() {
 			w.operate(w.deleteObject, w.editObject, w.editVolume)
+			w.operate(w.rotateKey, w.pruneKeys)
 			w.operate(w.protectAnyClaim)
 			w.operate(w.toggleApp, w.restoreBeforeDrain)
 			w.operate(func() {

@@ -26,9 +26,13 @@ func (w *world) step() {
 		w.note("the operator starts")
 		w.startOperator()
 	}
+	w.restoreKeySecret()
 	w.stepKubelets()
 	for _, p := range w.processes {
 		if p.target != nil && p.target.step(w.Context()) != nil {
+			p.ended = true
+		}
+		if p.isLockedOut() && time.Now().After(p.exitsAt) {
 			p.ended = true
 		}
 	}
@@ -43,6 +47,7 @@ func (w *world) step() {
 		if a.protected && len(w.readySnapshots(a)) == 0 {
 			w.fail("the last snapshot of %s is deleted", a.claim)
 		}
+		w.checkAtRest(a)
 	}
 }
 
@@ -109,7 +114,7 @@ func (w *world) volumeProblem(a *app, since time.Time) string {
 	case v.Status.State != v1alpha1.VolumeHealthy || !settled:
 		return fmt.Sprintf("the volume of %s is %s and says %s", a.claim, v.Status.State, complaints(&v))
 	}
-	return cmp.Or(w.pathProblem(a, &v), w.budgetProblem(&v), w.snapshotProblem(a))
+	return cmp.Or(w.pathProblem(a, &v), w.budgetProblem(&v), w.snapshotProblem(a), w.atRestProblem(a, &v))
 }
 
 // pathProblem checks that all connections could be made again.
@@ -227,7 +232,7 @@ func (w *world) fail(format string, args ...any) {
 		names = append(names, v.Name, "pvc-"+strings.TrimPrefix(v.Spec.Claim, appSpace+"/"))
 		lines = append(lines, fmt.Sprintf("%s: %s, epoch %d, voters %v, says %s", v.Name, v.Status.State, v.Status.Epoch, v.Status.Voters, complaints(&v)))
 		for _, r := range v.Status.Replicas {
-			lines = append(lines, fmt.Sprintf("    %s on %s: %s %s", r.ID, r.Node, r.State, r.Leaving))
+			lines = append(lines, fmt.Sprintf("    %s on %s: %s %s %s, key %q", r.ID, r.Node, r.State, r.Reason, r.Leaving, r.KeyID))
 		}
 	}
 	for _, p := range pods.Items {

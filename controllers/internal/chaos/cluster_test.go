@@ -67,6 +67,8 @@ type world struct {
 	contents     map[types.UID]*snapshotContent // by VolumeSnapshot
 	apps         []*app
 	disks        map[string]*app // of shares, by volume
+	savedKeys    *corev1.Secret  // the default Secret of encryption, while it is lost
+	keysBack     time.Time       // when it is restored
 	resting      bool            // volumes sleep, so operations must not wait for their pods
 }
 

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cask-storage/cask/api/v1alpha1"
@@ -26,6 +27,11 @@ type process struct {
 	hostKey string       // that a target or a share has read at its start
 	target  *leader      // nil for the others
 	server  *shareServer // the same for a share
+
+	// Only for a replica:
+	mount   keyMount
+	format  format    // of its extent
+	exitsAt time.Time // zero unless it lacks its key
 }
 
 func (p *process) stop() {
@@ -93,7 +99,11 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 			w.reportPod(pod, pod.Status.Phase, false)
 			return nil
 		}
+		previous := p
 		p = &process{node: n, size: claimSize}
+		if previous != nil {
+			p.mount = previous.mount
+		}
 		if v := new(v1alpha1.Volume); w.find("", pod.Labels[v1alpha1.LabelVolume], v) {
 			p.size = v.CurrentSize()
 		}
@@ -106,7 +116,11 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 		}
 	}
 	p.pod = pod
-	w.reportPod(pod, corev1.PodRunning, p.target == nil || p.target.serving || p.target.standsBy())
+	if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleReplica {
+		w.stepReplica(p)
+	}
+	waits := p.target != nil && !p.target.serving && !p.target.standsBy()
+	w.reportPod(pod, corev1.PodRunning, !waits && !p.isLockedOut())
 	return p
 }
 
@@ -116,7 +130,8 @@ func (w *world) mountable(pod *corev1.Pod, n *node) bool {
 			_, err := os.Stat(n.hostPath(v.HostPath.Path))
 			return err != nil
 		}
-		return v.Secret != nil && !w.find(pod.Namespace, v.Secret.SecretName, &corev1.Secret{})
+		required := v.Secret != nil && !ptr.Deref(v.Secret.Optional, false)
+		return required && !w.find(pod.Namespace, v.Secret.SecretName, &corev1.Secret{})
 	})
 }
 

@@ -21,6 +21,8 @@ import (
 	"github.com/cask-storage/cask/pkg/history"
 	"github.com/cask-storage/cask/pkg/ioc"
 	"github.com/cask-storage/cask/pkg/quorum"
+	"github.com/cask-storage/cask/pkg/replication"
+	"github.com/cask-storage/cask/pkg/store"
 	"github.com/cask-storage/cask/pkg/target"
 	"github.com/cask-storage/cask/pkg/volume"
 )
@@ -37,6 +39,7 @@ type content struct {
 	Joined   history.Epoch // the last epoch in which it was in sync
 	Writes   int           // of the application; the first one is the file system
 
+	Format    format
 	Snapshots []target.Snapshot
 }
 
@@ -64,6 +67,9 @@ func (p *process) extent() string {
 
 // store writes a replica's content, into a new extent if it has none.
 func (p *process) store(ctx context.Context, c content) error {
+	if p.chooseFormat(); p.isLockedOut() {
+		return store.ErrKey
+	}
 	if _, err := p.node.gate.Create(ctx, p.extent(), uint64(placement.Extent(p.size))); err != nil && !errors.Is(err, ioc.ErrExists) {
 		return err
 	}
@@ -71,6 +77,7 @@ func (p *process) store(ctx context.Context, c content) error {
 	if err != nil {
 		return err
 	}
+	c.Format = p.format
 	text, _ := json.Marshal(c)
 	_, err = f.WriteAt(append(text, make([]byte, contentSize-len(text))...), 0)
 	return errors.Join(err, f.Close())
@@ -90,6 +97,7 @@ type leader struct {
 	serving   bool
 	reported  []volume.ReplicaStatus
 	told      string // the reason in the last report
+	stores    storeReports
 
 	snapshots     []target.Snapshot
 	calls         chan func() // of its snapshotter
@@ -99,12 +107,14 @@ type leader struct {
 // link is the target's connection to a replica.
 type link struct {
 	to     *process // nil: not connected
+	locked *process // has answered that it lacks its key
 	inSync bool
 	since  time.Time // of the last change
 }
 
 func (w *world) newLeader(pod *corev1.Pod, p *process) *leader {
 	l := &leader{w: w, process: p, name: pod.Labels[v1alpha1.LabelVolume], links: map[quorum.ReplicaID]*link{}, calls: make(chan func())}
+	l.stores = storeReports{map[quorum.ReplicaID]store.Report{}, map[quorum.ReplicaID]time.Time{}}
 	var err error
 	cfg := apitest.InPod(w.as("cask-target"), pod.Name, pod.Spec.NodeName)
 	l.authority, err = kube.New(kube.Options{Config: cfg, Volume: l.name, Pod: pod.Name, Node: pod.Spec.NodeName, Log: quiet})
@@ -197,7 +207,10 @@ func (l *leader) connect(ctx context.Context, addresses map[quorum.ReplicaID]str
 			return volume.ErrSuperseded
 		}
 		c.Promised, c.Member = l.record.Epoch, c.Member || !l.record.Initialized
-		if !c.Member || p.store(ctx, c) == nil {
+		stored := !c.Member || p.store(ctx, c) == nil
+		if p.isLockedOut() {
+			l.links[id].locked = p
+		} else if stored {
 			l.links[id] = &link{to: p, since: time.Now()}
 		}
 	}
@@ -249,6 +262,13 @@ func (l *leader) rebuild(ctx context.Context) error {
 	all := slices.Collect(maps.Values(l.links))
 	for _, k := range all {
 		if k.to == nil || k.inSync {
+			continue
+		}
+		if k.to.format.KeyID == "" && slices.ContainsFunc(all, current) { // a rebuild begins with the extent
+			if errors.Is(k.to.store(ctx, content{Promised: l.record.Epoch}), store.ErrKey) {
+				k.to, k.locked = nil, k.to
+			}
+			k.since = time.Now()
 			continue
 		}
 		if current(k) || time.Since(k.since) > copyTime && slices.ContainsFunc(all, current) {
@@ -308,13 +328,15 @@ func (l *leader) report(ctx context.Context) error {
 			r.State = v1alpha1.ReplicaInSync
 		} else if l.links[id].to != nil {
 			r.State = v1alpha1.ReplicaRebuilding
+		} else if p := l.links[id].locked; p != nil && !p.ended {
+			r.State, r.Reason = v1alpha1.ReplicaFailed, replication.ErrKey.String()
 		}
 		s.Core.Replicas = append(s.Core.Replicas, r)
 	}
-	if l.told == s.Reason && slices.Equal(l.reported, s.Core.Replicas) {
+	if news := l.askReplicas(ctx); !news && l.told == s.Reason && slices.Equal(l.reported, s.Core.Replicas) {
 		return nil
 	}
-	l.told, l.reported = s.Reason, s.Core.Replicas
+	l.told, l.reported, s.Stores = s.Reason, s.Core.Replicas, l.stores.last
 	return l.authority.Report(ctx, s)
 }
 

@@ -4,6 +4,7 @@ package vmtest
 
 import (
 	"bufio"
+	"cmp"
 	_ "embed"
 	"os"
 	"os/exec"
@@ -32,6 +33,8 @@ type Guest struct {
 	Kernel string
 	// ZFS asks for Debian's kernel that has ZFS's modules.
 	ZFS bool
+	// ZFSRelease is the release of these modules and of the tools, "oldest" or "newest". Empty is the oldest.
+	ZFSRelease string
 	// Disks are files that the guest has as /dev/vda, /dev/vdb, …
 	Disks []string
 	// Files are copied to the guest's /tmp/job.
@@ -73,7 +76,7 @@ func (g *Guest) Run() (capture string) {
 	cmd.Env = append(os.Environ(), "VM_NETDEV=-object filter-dump,id=dump,netdev=net,file="+capture, "VM_PACKAGES="+g.Packages,
 		"VM_DISKS="+strings.Join(g.Disks, " "), "VM_KERNEL="+g.Kernel)
 	if g.ZFS {
-		cmd.Env = append(cmd.Env, "VM_ZFS=yes")
+		cmd.Env = append(cmd.Env, "VM_ZFS="+cmp.Or(g.ZFSRelease, "oldest"))
 	}
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -9,17 +9,21 @@ VM_SHORTCUTS="mitigations=off nokaslr norandmaps init_on_alloc=0 audit=0 no_time
 
 is_vm() { [ -e "$(node_dir "$1")/kernel" ]; }
 
-# vm_create I 6.1|newest installs the node. It gets the images that the lab began with.
+# vm_create I 6.1|newest|zfs installs the node. It gets the images that the lab began with.
 vm_create() {
-  local dir root version
+  local dir root version modules tools
   dir=$(node_dir "$1")
   command -v qemu-system-x86_64 >/dev/null || die "no qemu-system-x86_64: run hack/setup.sh --vm"
   root=$("$LAB/vm-root.sh")
   case $2 in
-  6.1) version=$(basename "$root"/lib/modules/6.1.*) ;;
+  6.1 | zfs) version=$(basename "$root"/lib/modules/6.1.*) ;;
   newest) version=$(basename -a "$root"/lib/modules/* | sort -V | tail -1) ;;
-  *) die "add-vm: the kernel is 6.1 or newest, not '$2'" ;;
+  *) die "add-vm: the kernel is 6.1, newest or zfs, not '$2'" ;;
   esac
+  if [ "$2" = zfs ]; then
+    tools=$("$LAB/../vm/zfs-tools")
+    modules=$("$LAB/../vm/zfs-modules" newest "$version")
+  fi
   step "installing node $1, with Linux $version"
   mkdir -p "$dir"/{log,etc}
   cp "$root/boot/vmlinuz-$version" "$dir/kernel"
@@ -28,7 +32,22 @@ vm_create() {
   ssh-keygen -q -t ed25519 -N '' -f "$dir/etc/key"
   cp -a "$root" "$dir/root"
   vm_configure "$1" "$dir/root"
+  if [ "$2" = zfs ]; then
+    vm_install_zfs "$dir/root" "$version" "$modules" "$tools"
+    qemu-img create -q -f qcow2 -o cluster_size=4k "$dir/vdb.qcow2" 8G
+  fi
   vm_make_disk "$dir"
+}
+
+# vm_install_zfs ROOT KERNEL MODULES TOOLS does the work of the packages' own scripts, which would
+# run modprobe on this machine. The tools that need Python, such as zarcstat, do not work.
+vm_install_zfs() {
+  cp -a "$4/." "$1/"
+  install -D -m 644 -t "$1/lib/modules/$2/extra" "$3"/*.ko
+  chroot "$1" /usr/sbin/depmod "$2"
+  chroot "$1" /usr/sbin/ldconfig
+  chroot "$1" /usr/sbin/zgenhostid
+  SYSTEMD_LOG_LEVEL=err chroot "$1" /usr/bin/systemctl --root=/ enable zfs{,-import,-volumes}.target zfs-{load-module,import-cache,mount,volume-wait}.service
 }
 
 # vm_configure I ROOT adds Kubernetes, and what is the node's own.
@@ -64,13 +83,15 @@ vm_make_disk() {
 # that are slow to emulate, does the most work for its host's time. The network card keeps its
 # name: if networkd finds it during a rename, it never configures it.
 vm_up() {
-  local dir
+  local dir disks
   dir=$(node_dir "$1")
+  disks=(-drive "file=$dir/disk.qcow2,if=virtio,cache=unsafe")
+  [ ! -e "$dir/vdb.qcow2" ] || disks+=(-drive "file=$dir/vdb.qcow2,if=virtio,cache=unsafe")
   vm_network_up "$1"
   setsid nsenter --net="/run/netns/$NAME" qemu-system-x86_64 -M q35 -accel tcg,tb-size=1024 -cpu max,-erms,-la57,-pku,-smap -smp 1 -m 4096 \
     -nodefaults -no-user-config -display none -no-reboot -serial stdio -kernel "$dir/kernel" -initrd "$dir/initrd" \
     -append "root=/dev/vda rw console=ttyS0 loglevel=5 panic=-1 net.ifnames=0 $(xargs <<<"$VM_SHORTCUTS")" \
-    -drive "file=$dir/disk.qcow2,if=virtio,cache=unsafe" -device virtio-rng-pci \
+    "${disks[@]}" -device virtio-rng-pci \
     -netdev "tap,id=lab,ifname=node$1,script=no,downscript=no" -device "virtio-net-pci,netdev=lab,romfile=,mac=52:54:00:00:00:1$1" \
     >>"$dir/log/console.log" 2>&1 </dev/null 9>&- &
   remember "$dir/pid" $!

@@ -204,7 +204,7 @@ vm-iscsi: ## Debian's kernel and open-iscsi against the iSCSI target, in a VM: t
 	go test -tags conformance -run TestKernel -count 1 -timeout 20m -v ./test/conformance/iscsi
 
 .PHONY: vm-zfs
-vm-zfs: ## Debian's kernel with zfs-dkms imports what replicas wrote, in a VM: fifteen minutes at first, then three
+vm-zfs: ## the oldest and the newest stock ZFS import what replicas wrote, in a VM: 25 minutes at first, then five
 	@hack/setup.sh --vm
 	@. hack/lib.sh && with_zfs && go test -tags conformance,$$ZFS_TAG -run TestKernel -count 1 -timeout 40m -v ./test/conformance/zfs
 

@@ -1,5 +1,5 @@
-// Package zfs has stock ZFS in Debian's kernel import what replicas wrote: the
-// modules of zfs-dkms, in a VM. Its test has the build tag conformance and is run
-// by make vm-zfs: it compiles the modules once (ten CPU minutes), then it takes two
-// minutes.
+// Package zfs checks that stock ZFS imports what replicas wrote. It runs Debian's
+// kernel in a VM twice: with Debian 12's ZFS, and with the one in hack/pins.txt.
+// Its test has the build tag conformance and is run by make vm-zfs. That compiles
+// both sets of modules once (twenty CPU minutes), and then takes five minutes.
 package zfs

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"github.com/cask-storage/cask/pkg/replication"
 )
 
 func (v *testVolume) chooseSignal() syscall.Signal {
@@ -68,6 +70,10 @@ func (v *testVolume) crashReplicas() {
 		back = back[:v.writeQuorum()]
 	}
 	v.startReplicas(back...)
+	// One that was being rebuilt has kept an earlier state, of which the kill has taken nothing.
+	if slices.ContainsFunc(back, func(p *replicaProcess) bool { return p.readState().Membership != replication.Member }) {
+		v.startReplicas(v.listStopped()...)
+	}
 }
 
 // replaceTarget stops the target and starts another one, or lets a new one take over.

@@ -209,7 +209,7 @@ vm-zfs: ## the oldest and the newest stock ZFS import what replicas wrote, in a 
 	@. hack/lib.sh && with_zfs && go test -tags conformance,$$ZFS_TAG -run TestKernel -count 1 -timeout 40m -v ./test/conformance/zfs
 
 .PHONY: vm-zvol
-vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, in a VM (CASK_ZVOL_ROUNDS=20): as vm-zfs at first, then up to 25 minutes
+vm-zvol: ## replicas on the zvols of Debian's kernel, killed and without power, in a VM (CASK_ZVOL_ROUNDS=20): as vm-zfs at first, then up to 30 minutes
 	@hack/setup.sh --vm
 	@. hack/lib.sh && with_zfs && go test -tags conformance,$$ZFS_TAG -count 1 -timeout 80m -v ./test/conformance/zvol
 

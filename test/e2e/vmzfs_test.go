@@ -25,7 +25,10 @@ func (v vm) zfsPool(t *testing.T) (name string) {
 // It needs hack/lab/lab add-vm zfs.
 func TestZFSOfNode(t *testing.T) {
 	v := theVM(t)
-	ns := bothPaths(t, map[string]string{"pool": v.zfsPool(t), "replicas": "1", "encryptionAtRest": "true", "csi.storage.k8s.io/fstype": "xfs"})
+	pool, ns := v.zfsPool(t), namespace(t)
+	const fsType = "csi.storage.k8s.io/fstype" // the other nodes cannot grow ext4
+	class(t, ns+"-data", map[string]string{fsType: "xfs"})
+	class(t, ns+"-log", map[string]string{fsType: "xfs", "pool": pool, "replicas": "1", "encryptionAtRest": "true"})
 	size := pvc{}
 	startApp(t, ns, nodes(t)[0], size)
 	volumes := appVolumes(t, ns)

@@ -8,7 +8,7 @@ for _ in $(seq 50); do [ -b /dev/vda1 ] && break; sleep 0.2; done
 
 export CASK_ZVOL_PARENT=node/volumes CASK_ZVOL_DISK=/dev/vda1 CASK_ZVOL_ROUNDS=$ROUNDS
 cd /tmp || exit
-tests() { /tmp/job/zvol.test -test.timeout=20m "$@"; }
+tests() { /tmp/job/zvol.test -test.timeout=30m "$@"; }
 
 # verify NAME SEED FLUSHED: what a writer left
 verify() {

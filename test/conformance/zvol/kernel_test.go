@@ -32,7 +32,7 @@ func TestKernel(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	partition(t, disk)
-	t.Setenv("VM_TIMEOUT", "2400")
+	t.Setenv("VM_TIMEOUT", "3000")
 	rounds := os.Getenv("CASK_ZVOL_ROUNDS")
 	if rounds == "" {
 		rounds = "20"

@@ -91,6 +91,7 @@ func TestZFSOfNode(t *testing.T) {
 		loseObjects(t, ns, volumes...)
 		awaitWords(t, vmPatience, thePool("zfs"), "{.status.nodes[0].message}", volume, "zfs destroy")
 		runRecover(t, volumes...)
+		must(t, containsWords(kubectl(t, "delete", "snapshots.cask.storage", "-l", "cask.storage/volume="+volume), []string{"deleted"}))
 		startApp(t, ns, nodes(t)[0], size)
 		l.check(t, "app")
 	})

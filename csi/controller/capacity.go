@@ -46,7 +46,7 @@ func (s *Server) listPools(ctx context.Context, spec *v1alpha1.VolumeSpec) ([]v1
 // largestVolume follows the operator's own rules, and what the pools report. Every node reaches
 // every volume, so the topology matters only with locality strict.
 func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec, at *csi.Topology) int64 {
-	open, away := roomByNode(pools, spec)
+	open, away := roomByNode(pools)
 	if value := at.GetSegments()[identity.TopologyKey]; value != "" && spec.Locality == v1alpha1.LocalityStrict {
 		maps.DeleteFunc(open, func(node string, _ int64) bool { return identity.TopologyValue(node) != value })
 		clear(away)
@@ -56,7 +56,7 @@ func largestVolume(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec, at *
 }
 
 // roomByNode returns the available bytes of each node in its best pool, as in placement.Room.
-func roomByNode(pools []v1alpha1.StoragePool, spec *v1alpha1.VolumeSpec) (open, away map[string]int64) {
+func roomByNode(pools []v1alpha1.StoragePool) (open, away map[string]int64) {
 	open, away = map[string]int64{}, map[string]int64{}
 	for _, pool := range pools {
 		if pool.DeletionTimestamp != nil {

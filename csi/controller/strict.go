@@ -79,7 +79,7 @@ func (s *Server) chooseNode(ctx context.Context, topology *csi.TopologyRequireme
 	if err != nil {
 		return "", err
 	}
-	open, _ := roomByNode(pools, &w.spec)
+	open, _ := roomByNode(pools)
 	selected, err := s.selectedNode(ctx, w.claim)
 	if err != nil {
 		return "", err

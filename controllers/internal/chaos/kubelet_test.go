@@ -85,6 +85,25 @@ func (w *world) finishPod(pod *corev1.Pod) {
 	}
 }
 
+// startProcess starts the pod's container. previous is nil the first time.
+func (w *world) startProcess(pod *corev1.Pod, n *node, previous *process) *process {
+	p := &process{node: n, size: claimSize}
+	if previous != nil {
+		p.mount = previous.mount
+	}
+	if v := new(v1alpha1.Volume); w.find("", pod.Labels[v1alpha1.LabelVolume], v) {
+		p.size = v.CurrentSize()
+	}
+	if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleTarget {
+		p.hostKey = w.hostKey(pod.Labels[v1alpha1.LabelVolume])
+		p.target = w.newLeader(pod, p)
+	}
+	if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleShare {
+		p.hostKey, p.server = w.hostKey(pod.Labels[v1alpha1.LabelVolume]), w.newServer(pod)
+	}
+	return p
+}
+
 // runPod returns the pod's process, nil while it does not run.
 func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 	p := w.processes[pod.UID]
@@ -99,21 +118,7 @@ func (w *world) runPod(pod *corev1.Pod, n *node) *process {
 			w.reportPod(pod, pod.Status.Phase, false)
 			return nil
 		}
-		previous := p
-		p = &process{node: n, size: claimSize}
-		if previous != nil {
-			p.mount = previous.mount
-		}
-		if v := new(v1alpha1.Volume); w.find("", pod.Labels[v1alpha1.LabelVolume], v) {
-			p.size = v.CurrentSize()
-		}
-		if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleTarget {
-			p.hostKey = w.hostKey(pod.Labels[v1alpha1.LabelVolume])
-			p.target = w.newLeader(pod, p)
-		}
-		if isShare {
-			p.hostKey, p.server = w.hostKey(pod.Labels[v1alpha1.LabelVolume]), w.newServer(pod)
-		}
+		p = w.startProcess(pod, n, p)
 	}
 	p.pod = pod
 	if pod.Labels[v1alpha1.LabelRole] == v1alpha1.RoleReplica {

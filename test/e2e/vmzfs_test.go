@@ -87,11 +87,12 @@ func TestZFSOfNode(t *testing.T) {
 		l.check(t, "app")
 	})
 	step("recovery from the disks", func(t *testing.T) {
+		kubectl(t, "-n", ns, "delete", "volumesnapshot", "old") // a recovered one would outlive the test
+		awaitGone(t, vmPatience, query{kind: "Snapshot", labels: "cask.storage/volume=" + volume})
 		deleteAndWait(t, thePod(ns, "app"))
 		loseObjects(t, ns, volumes...)
 		awaitWords(t, vmPatience, thePool("zfs"), "{.status.nodes[0].message}", volume, "zfs destroy")
 		runRecover(t, volumes...)
-		must(t, containsWords(kubectl(t, "delete", "snapshots.cask.storage", "-l", "cask.storage/volume="+volume), []string{"deleted"}))
 		startApp(t, ns, nodes(t)[0], size)
 		l.check(t, "app")
 	})

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	scrubStep = 1 << 20
-	scrubRest = 20 * time.Millisecond // after each step, so at most 50 MiB/s
-	maxRotten = 1024                  // extents; more are joined
+	scrubStep     = 1 << 20
+	scrubInterval = 20 * time.Millisecond // between steps, so at most 50 MiB/s
+	maxRotten     = 1024                  // extents; more are joined
 )
 
 // scrub reads the regions of vol that were ever changed. A scrub of the zpool also reads snapshots,
@@ -44,8 +44,10 @@ func (s *Store) BeginScrub() error {
 
 func (s *Store) scrubRegions(regions []block.Extent) {
 	buf := make([]byte, scrubStep)
+	pace := time.NewTicker(scrubInterval)
+	defer pace.Stop()
 	for _, e := range regions {
-		for off := e.Off; off < e.End(); time.Sleep(scrubRest) {
+		for off := e.Off; off < e.End(); <-pace.C {
 			st, err := s.Scrubbing()
 			if err != nil {
 				return

@@ -48,14 +48,9 @@ func Open(ctx context.Context, cfg ioc.FileConfig, node zvol.Node) (*Engine, err
 	if err != nil {
 		return nil, err
 	}
-	return openBelow(ctx, cfg, node, parent)
-}
-
-func openBelow(ctx context.Context, cfg ioc.FileConfig, node zvol.Node, parent string) (*Engine, error) {
 	e := &Engine{node: node, parent: parent, log: logs.Of(cfg.Log, nil)}
 	cfg.Zvols = e
-	_, err := e.refresh()
-	if err == nil {
+	if _, err = e.refresh(); err == nil {
 		e.FileEngine, err = ioc.OpenFile(ctx, cfg)
 	}
 	if err != nil {
